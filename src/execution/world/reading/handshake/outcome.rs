@@ -60,7 +60,7 @@ impl Handshake {
         let is_copy_pending = others.iter().any(|other| self.awaits_copy(snapshot, other));
         // The account does not count the copy that each subscription of a client brings.
         let is_counted = !self.is_retained_copy() || self.first.receiver().as_board().is_some();
-        let receipts = match &journey {
+        let beyond = match &journey {
             Some(journey) if is_counted => self.receipts(snapshot, journey),
             _ => Vec::new(),
         };
@@ -68,37 +68,29 @@ impl Handshake {
         let exceptions =
             journey.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account));
         let misses = exceptions.filter(|(_, it)| it.outcome() == Outcome::Missed);
+        let has_delivered = self.first.receiver().as_board().is_some()
+            && steps.iter().filter_map(|step| step.action).any(ReceiverAction::delivers);
+        let unserved = beyond.iter().filter(|(_, it)| it.live == 0 && it.retained == 0);
+        let later_causes = unserved.filter(|_| has_delivered).filter_map(|(subscriber, _)| {
+            Some((subscriber.name.clone(), self.cause_for(snapshot, subscriber)?))
+        });
         Explanation {
             missed_by: misses.map(|(subscriber, _)| subscriber.id).collect(),
-            later_causes: self.later_causes(snapshot, &steps, &receipts),
+            later_causes: later_causes.collect(),
             summary: self.summary(&steps),
             steps,
-            receipts,
+            receipts: beyond.into_iter().map(|(it, counts)| (it.name.clone(), counts)).collect(),
             is_copy_pending,
         }
     }
 
-    fn later_causes(
-        &self,
-        snapshot: &Snapshot,
-        steps: &[Step],
-        receipts: &[(SubscriberName, Receipts)],
-    ) -> Vec<(SubscriberName, Cause)> {
-        let has_delivered = self.first.receiver().as_board().is_some()
-            && steps.iter().filter_map(|step| step.action).any(ReceiverAction::delivers);
-        let Some(key) = self.journey.filter(|_| has_delivered) else { return Vec::new() };
-        let lab = &snapshot.lab;
-        let unserved = receipts.iter().filter(|(_, it)| it.live == 0 && it.retained == 0);
-        let causes = unserved.filter_map(|(name, receipts)| {
-            let subscriber =
-                lab.account.subscribers.iter().find(|it| it.id == receipts.subscriber)?;
-            let mut counted = lab.journeys.exceptions(key, &lab.account);
-            let counted = counted.find(|(other, _)| other.id == subscriber.id).map(|(_, it)| it);
-            let cause =
-                &counted.or(subscriber.exceptions.iter().find(|it| it.example == key))?.cause;
-            (cause.reason != Reason::Wait(Wait::InFlight)).then(|| (name.clone(), cause.clone()))
-        });
-        causes.collect()
+    /// Why a subscriber lacks its message, unless that is still in flight.
+    fn cause_for(&self, snapshot: &Snapshot, subscriber: &SubscriberAccount) -> Option<Cause> {
+        let (key, lab) = (self.journey?, &snapshot.lab);
+        let mut counted = lab.journeys.exceptions(key, &lab.account);
+        let counted = counted.find(|(other, _)| other.id == subscriber.id).map(|(_, it)| it);
+        let exception = counted.or(subscriber.exceptions.iter().find(|it| it.example == key))?;
+        Some(exception.cause.clone()).filter(|cause| cause.reason != Reason::Wait(Wait::InFlight))
     }
 
     /// Whether `other` is about to deliver a retained copy of its message.
@@ -122,7 +114,11 @@ impl Handshake {
     }
 
     /// Those of the receiving client, of the clients behind a bridge, or of all for a publisher.
-    fn receipts(&self, snapshot: &Snapshot, journey: &Journey) -> Vec<(SubscriberName, Receipts)> {
+    fn receipts<'a>(
+        &self,
+        snapshot: &'a Snapshot,
+        journey: &Journey,
+    ) -> Vec<(&'a SubscriberAccount, Receipts)> {
         let connection = &self.first.connection;
         let is_beyond = |subscriber: &SubscriberAccount| {
             if connection.dialer.as_board().is_some() {
@@ -138,7 +134,7 @@ impl Handshake {
             if let Ok(index) = subscribers.binary_search_by_key(&receipts.subscriber, |it| it.id)
                 && is_beyond(&subscribers[index])
             {
-                found.push((subscribers[index].name.clone(), receipts));
+                found.push((&subscribers[index], receipts));
             }
         }
         found

@@ -2,8 +2,11 @@
 //! ring on its column, and a command is a line across all columns. `LadderView` does the scrolling
 //! and the selection.
 
+use std::sync::Arc;
+
 use egui::{
-    Align2, Color32, FontId, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder, pos2, vec2,
+    Align2, Color32, FontId, Galley, Label, Painter, Pos2, Rangef, Rect, Stroke, Ui, UiBuilder,
+    pos2, vec2,
 };
 use twinboard_configuration::system::System;
 use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent, fault_text};
@@ -258,13 +261,7 @@ impl<'a> Diagram<'a> {
                 0 => free,
                 _ => arrow,
             };
-            let fitting = text::fitting(canvas.painter, &texts, &canvas.font, arrow.span() - 8.0);
-            let label = fitting.unwrap_or_else(|| {
-                let shortest = texts.pop().unwrap_or_default();
-                let last_level = shortest.rsplit_once('/').map(|(_, level)| format!("…/{level}"));
-                let texts: Vec<_> = [shortest].into_iter().chain(last_level).collect();
-                text::longest(canvas.painter, &texts, canvas.font.clone(), room.span() - 8.0)
-            });
+            let label = canvas.hop_label(texts, arrow, room);
             let centre = arrow.center();
             canvas.label_above(centre, room, label.text(), colour);
             let half = label.size().x / 2.0 + space::S;
@@ -324,6 +321,18 @@ impl RowPainter<'_> {
         symbol::state(self.painter, Some(false), end, 8.0, colour);
     }
 
+    /// The first of `texts` that fits above an arrow. If none does, the last and shortest one may use
+    /// all of `room`, and is cut to the last level of its topic where even that is too small.
+    fn hop_label(&self, mut texts: Vec<String>, arrow: Rangef, room: Rangef) -> Arc<Galley> {
+        if let Some(label) = text::fitting(self.painter, &texts, &self.font, arrow.span() - 8.0) {
+            return label;
+        }
+        let shortest = texts.pop().unwrap_or_default();
+        let last_level = shortest.rsplit_once('/').map(|(_, level)| format!("…/{level}"));
+        let texts: Vec<_> = [shortest].into_iter().chain(last_level).collect();
+        text::longest(self.painter, &texts, self.font.clone(), room.span() - 8.0)
+    }
+
     /// A text above the arrow. It may be longer than the arrow, but not than the whole diagram.
     fn label_above(&self, centre: f32, whole: Rangef, text: &str, colour: Color32) {
         let galley = self.layout(text, whole.span() - 8.0);
@@ -356,12 +365,12 @@ impl RowPainter<'_> {
         self.text(pos2(centre - size.x / 2.0, y - size.y / 2.0), galley, colour);
     }
 
-    fn layout(&self, text: &str, width: f32) -> std::sync::Arc<egui::Galley> {
+    fn layout(&self, text: &str, width: f32) -> Arc<Galley> {
         text::line(self.painter, text, self.font.clone(), width)
     }
 
     /// Draws a text. The lines behind it are hidden, so that it can be read.
-    pub(super) fn text(&self, place: Pos2, galley: std::sync::Arc<egui::Galley>, colour: Color32) {
+    pub(super) fn text(&self, place: Pos2, galley: Arc<Galley>, colour: Color32) {
         let behind = Rect::from_min_size(place, galley.size()).expand2(vec2(3.0, -1.0));
         self.painter.rect_filled(behind, 0.0, self.fill);
         self.painter.galley(place, galley, colour);
