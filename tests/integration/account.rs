@@ -85,6 +85,33 @@ fn the_last_line_names_a_broken_promise() {
     assert_says(said.lines().last().expect("a report"), &["FAILED", "2 sessions lost"], &[]);
 }
 
+#[test]
+fn a_queue_that_mosquitto_had_not_saved_is_told_from_one_that_was_erased() {
+    let (kill, start) = ("kill = { broker = 'board2' }", "start = { broker = 'board2' }");
+    let (off, on) = ("power_off = 'board2'", "power_on = 'board2'");
+    let unsaved = "was killed or lost power before it had saved";
+    let failures: [(&[&str], _); 3] = [
+        (&[kill, start], unsaved),
+        (&[off, on], unsaved),
+        (&[off, "erase_disk = 'board2'", on], "lost the session or the queue"),
+    ];
+    for (failure, cause) in failures {
+        let queue = [
+            "wait = 2",
+            "stop = { program = 'tally2' }",
+            "publish = { program = 'counter', count = 3 }",
+            "wait = 2",
+        ];
+        let back = ["wait = 1", "restart = { program = 'tally2' }", "wait = 40"];
+        let folder = with_script("counting", &[&queue[..], failure, &back].concat());
+        let imitation = "\npersistence true\nlike_mosquitto true";
+        replace(&folder, "board2.conf", "\npersistence true", imitation);
+        let (said, _) = answer_in(folder.path(), &["sim"]);
+        let sentence = format!("`tally2` missed 3 of 3 messages: the broker of `board2` {cause}");
+        assert_says(&said, &[&sentence], &[]);
+    }
+}
+
 const AGREE: &str = "wait_until = { agree = true }\nwithin = 60";
 const QUIET: &str = "wait_until = { quiet = true }\nwithin = 60";
 const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 1 }";

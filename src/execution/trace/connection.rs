@@ -28,6 +28,11 @@ impl Connection {
     pub(crate) fn has_end_at(&self, board: &HostName) -> bool {
         [&self.dialer, &self.target].iter().any(|end| end.as_board() == Some(board))
     }
+
+    /// Its cable, and the second one if a balancer forwards it.
+    pub(crate) fn cables(&self) -> impl Iterator<Item = &CableName> {
+        std::iter::once(&self.cable).chain(self.balancer.iter().map(|(_, cable)| cable))
+    }
 }
 
 /// A sender or receiver of packets. It is a column of a sequence diagram.

@@ -498,8 +498,8 @@ impl Cause {
             }
             Self::AbandonedSession => "use the same client id at each start, or a clean session",
             Self::CleanSession => {
-                "if it needs them, give it a fixed client id and a persistent session, and use \
-                 QoS 1 or 2"
+                "if it needs them, give it a persistent session, which queues messages of QoS 1 and 2 \
+                 for its client id"
             }
             Self::RetainedGone => {
                 "if the broker has restarted since they were published, it needs \

@@ -30,6 +30,7 @@ use super::view::{self, HostInfo};
 use crate::trace::fact::{Conclusion, Fact, SystemFacts};
 use crate::trace::{Endpoint, Entry, Event, Trace, TraceBuilder};
 use crate::verdict::account::Account;
+use crate::verdict::journey::Journeys;
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
     Breach, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
@@ -302,6 +303,7 @@ impl WorldRecord {
         now: Duration,
         hosts: &[HostInfo],
         (cables, held): view::Cables,
+        journeys: Journeys,
     ) -> Snapshot {
         let mut host_views = view::hosts(system, hosts, &cables, &self.observed);
         for node in host_views.iter_mut().flat_map(|host| &mut host.nodes) {
@@ -328,7 +330,7 @@ impl WorldRecord {
                 notes: self.port_notes.clone(),
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),
-                journeys: self.ledger.journeys(),
+                journeys,
                 account: Arc::clone(&self.account),
                 loop_cuts: self.loop_cuts.clone(),
                 held,

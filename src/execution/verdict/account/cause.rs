@@ -137,6 +137,8 @@ pub enum Miss {
     NotSubscribedAgain,
     /// The broker has lost the session, because it saves nothing.
     NoPersistence,
+    /// The broker was killed before it had saved the session or its queue.
+    NotSavedYet,
     /// The broker has lost the session or its queue for another reason.
     StateLost,
     SessionEnded,

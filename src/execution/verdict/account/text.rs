@@ -235,6 +235,10 @@ fn miss_text(miss: Miss, broker: &str, via: &str) -> String {
         Miss::NoPersistence => {
             format!("{broker} saves nothing to disk, and lost the session of {via} when it ended")
         }
+        Miss::NotSavedYet => format!(
+            "{broker} was killed or lost power before it had saved the session or the queue of \
+             {via} (in mosquitto, see `autosave_interval`)"
+        ),
         Miss::StateLost => format!("{broker} lost the session or the queue of {via}"),
         Miss::SessionEnded => format!("the session of {via} at {broker} ended first"),
         Miss::SetAside => format!("one machine of {broker} stepped down, and gave up its queue"),

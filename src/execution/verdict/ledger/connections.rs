@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard_configuration::system::HostName;
+use twinboard_configuration::system::{CableName, HostName};
 use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::peer;
 use twinboard_messaging::cable::Direction;
@@ -210,6 +210,19 @@ impl Ledger {
             {
                 session.queue.update(open && session.is_online(), self.now);
             }
+        }
+    }
+
+    /// Updates the queues that a cable can hold up. The cable to a standby holds up its whole broker.
+    pub(super) fn update_queues_through(&mut self, cable: &CableName) {
+        let all = self.tracker().connections();
+        let through: Vec<_> = all.filter(|it| it.ends.cables().any(|own| own == cable)).collect();
+        if through.iter().any(|connection| self.is_standby_link(connection)) {
+            return self.update_all_queues();
+        }
+        let numbers: Vec<_> = through.iter().map(|connection| connection.ends.number).collect();
+        for number in numbers {
+            self.update_queues(number);
         }
     }
 

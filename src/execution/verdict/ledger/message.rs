@@ -273,6 +273,13 @@ impl Message {
         (first, if self.promised { last } else { None })
     }
 
+    /// The first delivery to a client. Those that were routed at once are sorted by client.
+    pub(super) fn delivery_to(&self, client: &ClientId) -> Option<&Delivery> {
+        let place = self.deliveries.partition_point(|delivery| delivery.to.client < *client);
+        let mut candidates = self.deliveries.get(place).into_iter().chain(&self.deliveries);
+        candidates.find(|delivery| delivery.to.client == *client)
+    }
+
     /// Whether no delivery that is owed is open.
     fn is_finished(&self) -> bool {
         self.deliveries.iter().all(|delivery| !delivery.owed || !delivery.progress.is_open())
@@ -297,8 +304,9 @@ pub(crate) struct Messages {
     /// The messages that may still be owed, and fulfilled ones that are not pruned yet. It spares a
     /// verdict the visit of all messages.
     awake: BTreeSet<MessageKey>,
-    /// More such messages, whose unfulfilled deliveries all wait for offline sessions.
-    resting: BTreeSet<MessageKey>,
+    /// More such messages, whose unfulfilled deliveries all wait for offline sessions, each with
+    /// the number of these deliveries.
+    resting: BTreeMap<MessageKey, usize>,
     resting_deliveries: usize,
     /// When both sets together grow beyond this size, the fulfilled messages are removed.
     max_unfulfilled: usize,
@@ -321,7 +329,7 @@ impl Messages {
         if awake.len() + resting.len() > self.max_unfulfilled {
             let is_owed = |key: &MessageKey| by_key.get(key.0).is_some_and(|it| !it.is_fulfilled());
             awake.retain(is_owed);
-            resting.retain(is_owed);
+            resting.retain(|key, _| is_owed(key));
             self.max_unfulfilled = 2 * (awake.len() + resting.len()) + MIN_UNFULFILLED;
         }
         key
@@ -329,7 +337,9 @@ impl Messages {
 
     /// The messages that may still be owed, and some fulfilled ones; oldest first.
     pub(crate) fn unfulfilled(&self) -> impl Iterator<Item = &Message> {
-        self.awake.union(&self.resting).filter_map(|key| self.get(*key))
+        let mut keys: Vec<_> = self.awake.iter().chain(self.resting.keys()).collect();
+        keys.sort();
+        keys.into_iter().filter_map(|key| self.get(*key))
     }
 
     /// The same without those that rest.
@@ -341,28 +351,25 @@ impl Messages {
         self.resting_deliveries
     }
 
-    pub(super) fn rest(&mut self, key: MessageKey) {
+    /// Lets a message rest, which has so many unfulfilled deliveries.
+    pub(super) fn rest(&mut self, key: MessageKey, deliveries: usize) {
         if self.awake.remove(&key) {
-            self.resting.insert(key);
-            self.resting_deliveries += self.count_unfulfilled(key);
+            self.resting.insert(key, deliveries);
+            self.resting_deliveries += deliveries;
         }
     }
 
     /// Must be called before a message is changed.
     pub(super) fn wake(&mut self, key: MessageKey) {
-        if self.resting.remove(&key) {
+        if let Some(deliveries) = self.resting.remove(&key) {
             self.awake.insert(key);
-            self.resting_deliveries -= self.count_unfulfilled(key);
+            self.resting_deliveries -= deliveries;
         }
     }
 
     pub(super) fn wake_all(&mut self) {
-        self.awake.append(&mut self.resting);
+        self.awake.extend(std::mem::take(&mut self.resting).into_keys());
         self.resting_deliveries = 0;
-    }
-
-    fn count_unfulfilled(&self, key: MessageKey) -> usize {
-        self.get(key).map_or(0, |message| message.unfulfilled_deliveries().count())
     }
 
     pub(crate) fn get(&self, key: MessageKey) -> Option<&Message> {

@@ -202,7 +202,10 @@ impl Ledger {
             | Event::Bridge { .. }
             | Event::Disk { .. }
             | Event::Power { .. } => {
-                self.update_all_queues();
+                match &entry.event {
+                    Event::Cable { cable, .. } => self.update_queues_through(cable),
+                    _ => self.update_all_queues(),
+                }
                 self.conclusion = None;
                 self.restarts.follow_command(&entry.event);
                 if let Event::Node { node, action } = &entry.event {

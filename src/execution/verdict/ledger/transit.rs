@@ -58,7 +58,7 @@ impl<'a> Transit<'a> {
                     if !event.packet().is_some_and(|packet| packet.kind().is_ping()) =>
                 {
                     transit.last_on_connection.insert(event.connection.number, entry.at);
-                    for cable in cables_of(&event.connection) {
+                    for cable in event.connection.cables() {
                         transit.last_on_cable.insert(cable, entry.at);
                     }
                 }
@@ -189,7 +189,7 @@ impl<'a> Transit<'a> {
     /// When the last packet passed that may have kept others of this connection waiting.
     fn last_packet(&self, connection: &Connection) -> Duration {
         let mut last = self.last_on_connection.get(&connection.number).copied().unwrap_or_default();
-        for cable in cables_of(connection) {
+        for cable in connection.cables() {
             // All connections of a cable share its bandwidth.
             let mut faults = self.ledger.protocol.cables().of(cable.as_str()).iter();
             if faults.any(|fault| matches!(fault.kind, FaultKind::Bandwidth(_))) {
@@ -215,7 +215,7 @@ impl<'a> Transit<'a> {
     /// The delay of a packet and its answer by the faults of a connection's cables and ends.
     fn delay_on(&self, connection: &Connection) -> Duration {
         let protocol = &self.ledger.protocol;
-        let faults = cables_of(connection).flat_map(|cable| protocol.cables().of(cable.as_str()));
+        let faults = connection.cables().flat_map(|cable| protocol.cables().of(cable.as_str()));
         let one_way = faults.map(|fault| match &fault.kind {
             FaultKind::Silent(_) => Duration::MAX,
             FaultKind::Hold(_) if self.may_hold_packets => Duration::MAX,
@@ -227,11 +227,6 @@ impl<'a> Transit<'a> {
             .fold(protocol.pause_of_ends(connection), Duration::saturating_add)
             .saturating_mul(2)
     }
-}
-
-/// The cable of a connection, and the second one if a balancer forwards it.
-fn cables_of(connection: &Connection) -> impl Iterator<Item = &CableName> {
-    std::iter::once(&connection.cable).chain(connection.balancer.iter().map(|(_, cable)| cable))
 }
 
 /// Whether a later message has arrived that must not come before this one. [MQTT-4.6.0-6]

@@ -60,10 +60,7 @@ impl RemainingDelays {
     /// newest entry.
     pub(super) fn end_for(&self, connection: &Connection) -> Option<Duration> {
         let is_on_its_way = |part: &Part| match part {
-            Part::Cable(name) => {
-                connection.cable == *name
-                    || connection.balancer.as_ref().is_some_and(|(_, cable)| cable == name)
-            }
+            Part::Cable(name) => connection.cables().any(|cable| cable == name),
             Part::Disk(board) => connection.has_end_at(board),
         };
         self.until.iter().filter(|(part, _)| is_on_its_way(part)).map(|(_, until)| *until).max()

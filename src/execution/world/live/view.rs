@@ -253,11 +253,12 @@ impl World {
             self.record.judge(now.saturating_sub(REPORT_DELAY));
             self.judge_again = now + JUDGE_EVERY;
         }
+        let journeys = self.record.ledger.journeys();
         let mut snapshot = Snapshot {
             epoch: self.epoch,
             data: self.data.folder().to_owned(),
             archived_states: self.archived_states.clone(),
-            ..self.record.snapshot(&self.system, now, &hosts, self.cable_views())
+            ..self.record.snapshot(&self.system, now, &hosts, self.cable_views(), journeys)
         };
         if is_due {
             self.breaches = self.record.inspect(&snapshot);

@@ -312,7 +312,7 @@ impl World {
             let now = self.now();
             self.recorded().judge(now);
         }
-        self.snapshot_as_judged()
+        self.snapshot_as_judged(self.world_record().ledger.journeys())
     }
 
     /// A cheaper snapshot, whose journeys and account are there only if a script reads them.
@@ -324,15 +324,13 @@ impl World {
             let now = self.now();
             self.recorded().judge_without_account(now);
         }
-        let mut snapshot = self.snapshot_as_judged();
         // The ledger would have to copy each message that it changes while a snapshot shares it.
-        snapshot.lab.journeys = Journeys::default();
-        snapshot
+        self.snapshot_as_judged(Journeys::default())
     }
 
-    fn snapshot_as_judged(&mut self) -> Snapshot {
+    fn snapshot_as_judged(&mut self, journeys: Journeys) -> Snapshot {
         let hosts: Vec<_> = (0..self.hosts.len()).map(|host| self.host_info(host)).collect();
-        self.world_record().snapshot(&self.system, self.now(), &hosts, self.cable_views())
+        self.world_record().snapshot(&self.system, self.now(), &hosts, self.cable_views(), journeys)
     }
 
     /// Adds to a snapshot of this world what a final verdict would find in it. Only the windows

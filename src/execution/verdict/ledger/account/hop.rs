@@ -39,7 +39,7 @@ impl<'a> Hop<'a> {
     ) -> Self {
         let ledger = search.ledger;
         let session = ledger.find_session(to.session);
-        let delivery = message.deliveries.iter().find(|one| one.to.client == to.session.client);
+        let delivery = message.delivery_to(&to.session.client);
         Self { search, ledger, record, message, to, session, delivery }
     }
 
@@ -258,12 +258,14 @@ impl<'a> Hop<'a> {
         let has_lost_state = delivery.progress == DeliveryProgress::Lost
             || matches!(delay, Some(HopState::Lost(Loss::QueueGone | Loss::SessionLost)))
             || ledger.has_ended_since(broker, message.first_entry());
-        if has_lost_state && self.to.has_lost_session_without_disk(ledger, message.first_entry()) {
+        let lost_state =
+            has_lost_state.then(|| self.to.why_state_lost(ledger, message.first_entry()));
+        if lost_state == Some(Miss::NoPersistence) {
             Miss::NoPersistence
         } else if delay == Some(&HopState::BeyondQueueLimit) {
             Miss::Dropped(DropReason::QueueFull)
-        } else if has_lost_state {
-            Miss::StateLost
+        } else if let Some(miss) = lost_state {
+            miss
         } else if delivery.progress == DeliveryProgress::SessionEnded {
             Miss::SessionEnded
         } else if delivery.progress == DeliveryProgress::Unknown {

@@ -1,7 +1,7 @@
 //! Stores the [items](super) of the messages that the ledger remembers, and keeps the accounts of
 //! their subscribers in step with them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -27,8 +27,8 @@ const MAX_PAYLOAD_BYTES: usize = 1_024;
 pub(super) struct Items {
     /// The key of a message is the journey of its first attempt.
     messages: SharedMap<Arc<Published>>,
-    /// The messages that have an open item.
-    open: BTreeSet<JourneyKey>,
+    /// The messages that have open items, each with their number.
+    open: BTreeMap<JourneyKey, usize>,
     /// The newest message with each payload and topic.
     by_content: BTreeMap<(Bytes, Topic), JourneyKey>,
     /// The message of each attempt but the first.
@@ -168,17 +168,17 @@ impl Items {
 
     /// The messages that have an open item, oldest first.
     pub(super) fn open(&self) -> impl ExactSizeIterator<Item = JourneyKey> {
-        self.open.iter().copied()
+        self.open.keys().copied()
     }
 
     /// Those of them that began with these entries.
     pub(super) fn open_among(&self, entries: Range<u64>) -> impl Iterator<Item = JourneyKey> {
-        let later = self.open.range(JourneyKey(entries.start)..).copied();
+        let later = self.open.range(JourneyKey(entries.start)..).map(|(key, _)| *key);
         later.take_while(move |key| key.0 < entries.end)
     }
 
     pub(super) fn is_open(&self, key: JourneyKey) -> bool {
-        self.open.contains(&key)
+        self.open.contains_key(&key)
     }
 
     /// The newest message with this payload and topic, if it has room for another attempt.
@@ -232,7 +232,7 @@ impl Items {
             cause: None,
         };
         message.items.insert(index, item);
-        self.open.insert(key);
+        *self.open.entry(key).or_default() += 1;
         message.items.get_mut(index)
     }
 
@@ -252,10 +252,8 @@ impl Items {
                 None => account.once += 1,
             }
         }
-        message.items[index] = new;
-        if !message.items.iter().rev().any(Item::is_open) {
-            self.open.remove(&key);
-        }
+        let old = std::mem::replace(&mut message.items[index], new);
+        self.count_closed(key, usize::from(old.is_open()));
     }
 
     /// Opens the resting items of a message again: all, or those of one subscriber. Returns whether
@@ -276,7 +274,7 @@ impl Items {
                 subscriber.account.subtract(&exception);
             }
             item.cause = None;
-            self.open.insert(key);
+            *self.open.entry(key).or_default() += 1;
             has_woken = true;
         }
         has_woken
@@ -285,8 +283,15 @@ impl Items {
     /// Removes the chosen open items of a message.
     pub(super) fn withdraw(&mut self, key: JourneyKey, is_chosen: impl Fn(&Item) -> bool) {
         let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) else { return };
-        message.items.retain(|item| !(item.is_open() && is_chosen(item)));
-        if !message.items.iter().any(Item::is_open) {
+        let withdrawn = message.items.extract_if(.., |it| it.is_open() && is_chosen(it)).count();
+        self.count_closed(key, withdrawn);
+    }
+
+    /// Notes that so many items of a message are no longer open.
+    fn count_closed(&mut self, key: JourneyKey, closed: usize) {
+        let Some(open) = self.open.get_mut(&key) else { return };
+        *open -= closed;
+        if *open == 0 {
             self.open.remove(&key);
         }
     }

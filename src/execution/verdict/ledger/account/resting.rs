@@ -133,15 +133,21 @@ impl Ledger {
             self.is_diverged(&key.broker) || !self.find_session(key).is_some_and(Session::is_online)
         });
         let mut sessions = Vec::new();
-        let resting = self.messages.awake().filter(|message| {
-            self.statuses(message, &mut sessions).all(|(delivery, status)| {
-                message.expires_at.is_none()
-                    && !connecting.contains(&delivery.to)
-                    && status == DeliveryStatus::Waiting
-            })
+        let resting = self.messages.awake().filter_map(|message| {
+            let mut deliveries = 0;
+            for (delivery, status) in self.statuses(message, &mut sessions) {
+                let rests = status == DeliveryStatus::Waiting
+                    && message.expires_at.is_none()
+                    && !connecting.contains(&delivery.to);
+                if !rests {
+                    return None;
+                }
+                deliveries += 1;
+            }
+            Some((message.key, deliveries))
         });
-        for key in resting.map(|message| message.key).collect::<Vec<_>>() {
-            self.messages.rest(key);
+        for (key, deliveries) in resting.collect::<Vec<_>>() {
+            self.messages.rest(key, deliveries);
         }
     }
 

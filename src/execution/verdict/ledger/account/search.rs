@@ -78,8 +78,20 @@ impl Receiver<'_> {
         }
     }
 
+    /// Why its broker has lost its session or its queue, with the message of this entry.
+    pub(super) fn why_state_lost(&self, ledger: &Ledger, entry: u64) -> Miss {
+        let broker = &self.session.broker;
+        if self.has_lost_session_without_disk(ledger, entry) {
+            Miss::NoPersistence
+        } else if ledger.restarts.has_ended_unsaved(broker) && ledger.pairs.get(broker).is_none() {
+            Miss::NotSavedYet
+        } else {
+            Miss::StateLost
+        }
+    }
+
     /// Whether its broker has ended, and has no disk, or had none after this entry.
-    pub(super) fn has_lost_session_without_disk(&self, ledger: &Ledger, entry: u64) -> bool {
+    fn has_lost_session_without_disk(&self, ledger: &Ledger, entry: u64) -> bool {
         let broker = &self.session.broker;
         (ledger.saves_nothing(broker) && ledger.has_ended_since(broker, 0))
             || ledger.restarts.without_disk_at.get(broker) > Some(&entry)

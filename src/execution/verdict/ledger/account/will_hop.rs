@@ -93,8 +93,7 @@ impl<'a> WillHop<'a> {
         let connection = session.and_then(|it| ledger.tracker().connection(it.connection?));
         let delay = record.last_delay(None, &to.session.client);
         let is_kept = (!is_qos0 && !is_clean) || delay == Some(&HopState::Queued);
-        let has_no_disk = to.has_lost_session_without_disk(ledger, key.0);
-        let lost_with_session = if has_no_disk { Miss::NoPersistence } else { Miss::StateLost };
+        let lost_with_session = to.why_state_lost(ledger, key.0);
         Reason::Miss(match delay {
             Some(HopState::Dropped(DropReason::Away)) => Miss::Qos0Offline,
             Some(HopState::Dropped(reason)) => Miss::Dropped(*reason),

@@ -20,6 +20,8 @@ pub(in crate::verdict::ledger) struct RestartLog {
     running: BTreeSet<HostName>,
     /// The node that the last command restarts.
     restarting: Option<NodeName>,
+    /// The nodes and boards whose last end was a kill or a power failure.
+    killed: BTreeSet<HostName>,
     /// The sessions that a broker has lost, until their clients come back; each with the number of
     /// its lost messages.
     lost_sessions: BTreeMap<SessionKey, usize>,
@@ -103,6 +105,22 @@ impl RestartLog {
             Event::Node { node, action: Action::Restart } => Some(node.clone()),
             _ => None,
         };
+        match command {
+            Event::Node { node, action: Action::Kill } => {
+                self.killed.insert(HostName::new(node.as_str()));
+            }
+            Event::Node { node, action: Action::Stop | Action::Restart } => {
+                self.killed.remove(&HostName::new(node.as_str()));
+            }
+            Event::Power { board, on: false } => _ = self.killed.insert(board.clone()),
+            _ => {}
+        }
+    }
+
+    /// Whether a broker has last ended without time to save, and has kept its disk.
+    pub(in crate::verdict::ledger) fn has_ended_unsaved(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.killed.contains(board))
+            && self.wipes().all(|(wiped, ..)| wiped != broker)
     }
 
     /// Whether the last command restarts the broker of this machine.

@@ -18,7 +18,7 @@ pub(super) fn are_breaches_of_disk(snapshot: &Snapshot) -> bool {
         && causes.iter().all(|cause| matches!(cause, Cause::InMemory | Cause::NoDisk))
         && snapshot.verdict.breaches.iter().all(is_loss)
         && snapshot.verdict.counts.forgot == snapshot.lab.totals.sessions_without_disk
-        && ![Miss::NotSent, Miss::StateLost]
+        && ![Miss::NotSent, Miss::NotSavedYet, Miss::StateLost]
             .into_iter()
             .any(|miss| snapshot.lab.account.has_reason(Reason::Miss(miss)))
 }
