@@ -504,14 +504,35 @@ mod tests {
     fn the_manual_lists_the_differences() {
         let ignored =
             list(|option| matches!(option.support, Support::NoEffect(_) | Support::Ignored));
-        let supported = list(|option| option.support == Support::Yes);
+        let subject = |option: &ConfOption| match option.section {
+            Section::Bridge if option.is_for_tls => "a bridge's TLS",
+            Section::Bridge => "a bridge",
+            _ if option.is_for_tls => "a listener's TLS",
+            Section::NamedListener | Section::Listener | Section::AnyListener => "a listener",
+            Section::Security | Section::Plugin => "access",
+            Section::Broker => "the whole broker",
+        };
+        let subjects = [
+            "the whole broker",
+            "access",
+            "a listener",
+            "a listener's TLS",
+            "a bridge",
+            "a bridge's TLS",
+        ];
+        let supported = subjects.map(|wanted| {
+            let names = list(|option| option.support == Support::Yes && subject(option) == wanted);
+            format!("| {wanted} | {names} |\n")
+        });
+        let supported = supported.concat();
         let once = list(ConfOption::is_once_in_2_0);
         let refused = list(|option| option.support == Support::No);
         let in_2_0: BTreeSet<_> = OPTIONS.iter().filter_map(|option| option.in_2_0).collect();
         let row = |what| format!("| {} | {what} |", list(|option| option.in_2_0 == Some(what)));
         let rows = in_2_0.into_iter().map(row).collect::<Vec<_>>().join("\n");
         let text = format!(
-            "\n## What Twinboard's broker supports\n\nIt supports these options of mosquitto: {supported}.\n\n\
+            "\n## What Twinboard's broker supports\n\n\
+             | subject | options of mosquitto |\n| --- | --- |\n{supported}\n\
              It ignores these options: {ignored}.\n\n\
              It does not start with these options: {refused}.\n\n\
              ## Where mosquitto 2.0 differs from 2.1\n\n\

@@ -130,7 +130,7 @@ fn for_vernemq(finding: &Finding) -> &'static str {
         "open-listener" => "write `allow_anonymous = off`, or listen on 127.0.0.1",
         "unreachable" => "correct the address of the `listener.tcp` or `vmq_bridge` line",
         _ => {
-            "correct this line; the manual's page on services has VerneMQ's names for the options of a bridge"
+            "correct this line; the manual's page cloud-services.md has VerneMQ's names for the options of a bridge"
         }
     }
 }

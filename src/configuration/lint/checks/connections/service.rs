@@ -53,7 +53,8 @@ fn check_connection(
     };
     let settings = link.settings;
     if let Some(problem) = service.port_problem(port, settings.tls.is_some()) {
-        let fix = "the example in the manual's page on public services has the port and the lines for TLS";
+        let fix =
+            "the example in the manual's page cloud-services.md has the port and the lines for TLS";
         add("address", format!("{problem}: {port}"), fix, None);
     }
     if !service.accepts(settings.level) {
