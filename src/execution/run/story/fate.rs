@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::{Origin, SensorName, SensorState};
-use twinboard_messaging::text::capitalized;
 
 use super::scene::{self, Caption, Tone};
 use super::way::{Position, Way, next_message};
@@ -161,8 +160,11 @@ fn of_sensor(
         last.map_or_else(|| way.end(), |last| way.delivered(&viewers, last))
     };
     let position = way.with_account(position, missing.is_none() && !tiles.is_empty());
-    let mut fate =
-        Fate::new(&way, format!("{} = {}", capitalized(&sensor.title()), state.words()), position);
+    let mut fate = Fate::new(
+        &way,
+        format!("{} = {}", names::in_words(&sensor.title()), state.words()),
+        position,
+    );
     if let Some(tile) = missing
         && matches!(state.origin, Some((Origin::Measured, _)))
     {

@@ -82,6 +82,18 @@ impl Reason {
             Self::RetainedAgain => Outcome::RetainedAgain,
         }
     }
+
+    /// The reason in place of this miss or doubt, while the retained copy can still come.
+    pub(crate) fn but_retained(self) -> Self {
+        Self::Wait(Wait::Retained(match self {
+            Self::Miss(Miss::CleanSession) => NotQueued::CleanSession,
+            Self::Miss(Miss::Qos0Offline) => NotQueued::Qos0,
+            Self::Miss(Miss::Dropped(DropReason::QueueFull)) | Self::Doubt(Doubt::FullQueue) => {
+                NotQueued::FullQueue
+            }
+            _ => NotQueued::Other,
+        }))
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -93,7 +105,16 @@ pub enum Wait {
     /// Its publisher has no acknowledgement, and may send it again.
     Unacknowledged,
     /// It is in no queue, but the next subscription brings its retained copy.
-    Retained,
+    Retained(NotQueued),
+}
+
+/// Why a retained message is in no queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NotQueued {
+    CleanSession,
+    Qos0,
+    FullQueue,
+    Other,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

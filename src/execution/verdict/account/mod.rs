@@ -13,7 +13,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use self::cause::{Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait};
+pub use self::cause::{Cause, Doubt, Miss, NotQueued, Outcome, Reason, Repeat, Via, Wait};
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 

@@ -7,7 +7,7 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::text::{counted, joined, shortened};
 
 use super::{
-    Account, Cause, Doubt, Exception, Miss, Outcome, Reason, Repeat, SubscriberAccount,
+    Account, Cause, Doubt, Exception, Miss, NotQueued, Outcome, Reason, Repeat, SubscriberAccount,
     SubscriberName, Uncounted, Via, Wait,
 };
 use crate::verdict::journey::Refusal;
@@ -187,7 +187,15 @@ fn wait_text(wait: Wait, broker: &str, via: &str) -> String {
         ),
         Wait::Unacknowledged => format!("{via} has not finished its handshake with {broker}"),
         Wait::Queued => format!("queued for {via} at {broker}"),
-        Wait::Retained => format!("not queued for {via}, but retained by {broker}"),
+        Wait::Retained(why) => {
+            let why = match why {
+                NotQueued::CleanSession => ", which was disconnected and had a clean session",
+                NotQueued::Qos0 => " with QoS 0",
+                NotQueued::FullQueue => ", whose queue was full",
+                NotQueued::Other => "",
+            };
+            format!("not queued for {via}{why}, but retained by {broker}")
+        }
     }
 }
 

@@ -87,7 +87,7 @@ fn words_of_state(
     match state {
         HopState::Delivered => Words::new(format!("delivered to {to}"), ""),
         HopState::InFlight => Words::new(format!("in flight to {to}"), ""),
-        HopState::Queued => Words::new(format!("queued at {broker}"), why_queued(hop, to)),
+        HopState::Queued => Words::new(format!("queued at {broker}"), why_queued(hop, to, system)),
         HopState::BeyondQueueLimit => Words::new(
             format!("probably dropped by {broker}"),
             format!("The queue of {to} has reached max_queued_messages."),
@@ -254,7 +254,19 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
     }
 }
 
-fn why_queued(hop: &Hop, to: &str) -> String {
+fn why_queued(hop: &Hop, to: &str, system: &System) -> String {
+    // The session may be older than an edit of its program.
+    let starts_clean = system.programs().any(|(_, name, program)| {
+        hop.to.cable() == Some(name.as_str())
+            && program.setup.is_built_in()
+            && program.setup.facts.session.clean_session
+    });
+    if starts_clean {
+        return format!(
+            "{} will connect with a clean session, which discards that queue.",
+            capitalized(to)
+        );
+    }
     let mut why = format!(
         "It is delivered when {to} connects again, because its session there is persistent."
     );

@@ -97,6 +97,18 @@ impl Reading {
         }
         self
     }
+
+    /// Goes on with the lane of the tile before an edit, which may have read messages in another way.
+    fn after(mut self, old: &Self, ledger: &Ledger) -> Self {
+        self.lane = Arc::clone(&old.lane);
+        let SensorState { state, text, .. } = &self.state;
+        if (*state, text) != (old.state.state, &old.state.text)
+            && let Some(now) = ledger.entries().iter().next_back()
+        {
+            push(&mut self.lane, now, ChangeKind::Value(*state, text.clone()));
+        }
+        self
+    }
 }
 
 impl Readings {
@@ -131,9 +143,11 @@ impl Readings {
                 let viewer =
                     Arc::new(Viewer { setup: program.setup.clone(), tile: tile.clone(), sources });
                 let key = (name.clone(), tile.sensor.name.clone());
-                let reading = match self.0.get(&key).filter(|old| old.viewer.setup == viewer.setup)
-                {
-                    Some(old) => Reading { viewer, ..old.clone() },
+                let reading = match self.0.get(&key) {
+                    Some(old) if old.viewer.setup == viewer.setup => {
+                        Reading { viewer, ..old.clone() }
+                    }
+                    Some(old) => Reading::new(viewer).catch_up(ledger).after(old, ledger),
                     None => Reading::new(viewer).catch_up(ledger),
                 };
                 readings.insert(key, reading);

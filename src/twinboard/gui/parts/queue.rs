@@ -12,6 +12,8 @@ use super::is_http_client;
 pub(crate) enum Queue {
     Messages(usize),
     CleanSession,
+    /// So many are in the session that the program had before an edit made it clean.
+    ToBeDiscarded(usize),
     /// Nobody can say what the broker will have when it starts.
     BrokerIsDown,
 }
@@ -26,9 +28,6 @@ impl Queue {
         {
             return None;
         }
-        if facts.session.clean_session {
-            return Some(Self::CleanSession);
-        }
         let client = &facts.session.client_id;
         let queued_at = |broker: &BrokerView| {
             if !broker.reports_status {
@@ -40,7 +39,12 @@ impl Queue {
         };
         let brokers = snapshot.brokers().map(|(_, broker)| broker);
         // Behind a balancer, several brokers may each have queued the same messages.
-        let longest = brokers.filter(|broker| broker.run.is_alive()).map(queued_at).max()?;
+        let longest = brokers.filter(|broker| broker.run.is_alive()).map(queued_at).max();
+        if facts.session.clean_session {
+            let old = longest.filter(|count| *count > 0 && !program.run.is_alive());
+            return Some(old.map_or(Self::CleanSession, Self::ToBeDiscarded));
+        }
+        let longest = longest?;
         let is_down = |board| super::is_down(snapshot, board);
         if longest == 0 && snapshot.broker_of(program).is_some_and(is_down) {
             return Some(Self::BrokerIsDown);
@@ -71,6 +75,10 @@ impl Queue {
             Self::CleanSession => {
                 "Nothing is queued for it, because it has a clean session.".to_owned()
             }
+            Self::ToBeDiscarded(count) => format!(
+                "It will start with a clean session, which discards {}.",
+                counted(count, "queued message")
+            ),
             Self::BrokerIsDown => "Its broker is not running.".to_owned(),
         }
     }

@@ -411,15 +411,34 @@ fn next_stops_at_the_result_of_the_click() {
 
 #[test]
 fn the_result_says_what_keeps_a_message_from_a_subscriber_beyond_the_hop() {
-    for (is_persistent, cause) in [(true, "queued for Card 2"), (false, "not queued for Card 2")] {
+    let (stop, session) =
+        ("Stop Card 2 monitor on the map", "Persistent session of Card 2 monitor");
+    let after = "so far. It has reached Board 2. After that:";
+    let queued = format!(
+        "{after} queued for Card 2 monitor at the broker of Board 2, because Card 2 monitor is not connected"
+    );
+    let not_queued = format!(
+        "{after} not queued for Card 2 monitor, which was disconnected and had a clean session"
+    );
+    let retained = "no session there has kept it for Card 2 monitor";
+    let cases: [(&[&str], &[&str], &str); 2] = [
+        (&[stop], &[&queued], "Card 2 monitor got it once"),
+        (&[session, stop], &[&not_queued], retained),
+    ];
+    for (clicks, before_start, after_start) in cases {
         let mut app = simulated(files(Example::DualBoard, 2, false), "native");
-        if !is_persistent {
-            app.click("Persistent session of Card 2 monitor");
+        for name in clicks {
+            app.click(name);
             wait(&mut app, 5);
         }
-        app.click_all(&["Stop Card 2 monitor on the map", SLOW_MOTION, "Click sensor 2 of *"]);
+        app.click_all(&[SLOW_MOTION, "Click sensor 2 of *"]);
         finish(&mut app);
-        app.expect(&[&format!("so far. It has reached Board 2. After that: {cause}")]);
+        app.expect(before_start);
+        app.click("Start Card 2 monitor on the map");
+        wait(&mut app, 5);
+        finish(&mut app);
+        // What the monitor publishes at its start is no click.
+        app.expect(&["Sensor 2 → KO. Handshake", after_start]);
     }
 }
 

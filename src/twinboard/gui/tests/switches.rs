@@ -1,8 +1,12 @@
 //! Tests the edits of the dual board in the window: its switches, its sensors and its ports.
 
 use egui_kittest::kittest::Queryable;
-use twinboard_configuration::files::edit::SensorText;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::files::edit::{NewTile, SensorText};
 use twinboard_configuration::system::System;
+use twinboard_execution::world::history::ChangeKind;
+use twinboard_execution::world::reading::truth;
+use twinboard_messaging::mqtt::Topic;
 
 use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
 use super::*;
@@ -27,6 +31,11 @@ fn click_slowly(app: &mut TestApp, names: &[&str]) {
         app.click(name);
         app.frames(8);
     }
+}
+
+fn change_to(folder: Folder) -> Command {
+    let system = System::build(&folder.name, folder.open("host").expect("a scenario"));
+    Command::ChangeSystem(Arc::new(system.expect("a system")), Arc::new(folder))
 }
 
 fn enter(app: &mut TestApp, field: &str, text: &str) {
@@ -61,6 +70,33 @@ fn a_switch_that_discards_a_queue_says_so() {
         app.click(switch);
         assert!(app.shows_part("That discards 1 queued message."), "{:?}", app.names());
     }
+}
+
+#[test]
+fn a_queue_is_not_promised_to_a_program_that_will_start_clean() {
+    let mut lab = SimLab::builtin("dual-board");
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    folder.set_switch("card2_monitor", NodeSwitch::PersistentSession(false)).expect("a program");
+    lab.act("card2_monitor", Action::Stop).execute(change_to(folder)).click("card1_monitor", 2);
+    let snapshot = lab.snapshot();
+    TestApp::new(&snapshot).expect(&["will connect with a clean session, which discards"]);
+    TestApp::window(&snapshot, "card2_monitor", DESKTOP)
+        .expect(&["It will start with a clean session, which discards 1 queued message."]);
+}
+
+#[test]
+fn a_retained_message_that_finds_a_full_queue_says_so() {
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    folder.files.get_mut("board2.conf").expect("a file").insert_str(0, "max_queued_messages 1\n");
+    let mut lab = SimLab::of(&folder);
+    lab.act("card2_monitor", Action::Stop).click("card1_monitor", 1).click("card1_monitor", 2);
+    let account = lab.snapshot().lab.account;
+    let causes = account.subscribers.iter().flat_map(|it| &it.exceptions).map(|it| it.why());
+    let causes: Vec<_> = causes.collect();
+    assert!(
+        causes.iter().any(|it| it.contains("whose queue was full, but retained")),
+        "{causes:?}"
+    );
 }
 
 #[test]
@@ -119,14 +155,32 @@ fn other_values_or_another_unit_of_a_sensor_raise_no_alarm() {
         let mut lab = SimLab::of(&folder);
         lab.toggle("water", "pump").toggle("water", "level").toggle("panel", "mode");
         edit(&mut folder).expect(what);
-        let system = System::build(&folder.name, folder.open("host").expect("a scenario"));
-        lab.execute(Command::ChangeSystem(Arc::new(system.expect("a system")), Arc::new(folder)));
+        lab.execute(change_to(folder));
         for moment in ["after the edit", "after a restart"] {
             let app = TestApp::new(&lab.snapshot());
             assert_eq!(app.verdict_level(), Level::Good, "{what}, {moment}: {:?}", app.names());
             lab.act("water", Action::Restart).act("panel", Action::Restart);
         }
     }
+}
+
+#[test]
+fn other_values_leave_the_earlier_states_of_a_tile_as_they_were() {
+    let mut folder = fixtures::doors("topic # out 2");
+    let topic = Topic::parse("east/door").expect("a topic");
+    let (source, board) = ("east".to_owned(), "hub".to_owned());
+    let tile = NewTile { source, topic, key: None, board, display: None };
+    folder.add_tile(&tile, None).expect("a tile");
+    let mut lab = SimLab::of(&folder);
+    lab.toggle("east_sensors", "door");
+    let range = SensorText { name: "door".to_owned(), values: "10 to 40".to_owned() };
+    folder.edit_sensor("east_sensors", 0, &range).expect("a sensor");
+    let snapshot = lab.execute(change_to(folder)).snapshot();
+    let all = truth::tiles(&snapshot);
+    let tile = all.iter().find(|tile| tile.viewer.name.as_str() == "hub_display").expect("a tile");
+    let lane = tile.owner.lane(&snapshot, &tile.truth.name);
+    assert!(matches!(lane[0].what, ChangeKind::Value(Some(true), None)), "{lane:?}");
+    assert!(matches!(lane[1].what, ChangeKind::Value(Some(false), None)), "{lane:?}");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::PacketEvent;
+use twinboard_execution::verdict::account::{Reason, Via, Wait};
 use twinboard_execution::world::reading::handshake::{
     Explanation, Handshake, Occasion, Passage, ReceiverAction, Step, Summary,
 };
@@ -237,7 +238,13 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
     let [sender, receiver] = ends(system, &handshake.first);
     let qos = handshake.publish.qos;
     if !told.later_causes.is_empty() {
-        let causes = told.later_causes.iter().map(|(name, cause)| cause.about(&name.to_string()));
+        let causes = told.later_causes.iter().map(|(name, cause)| {
+            let words = cause.about(&name.to_string());
+            if cause.reason == Reason::Wait(Wait::Queued) && cause.via == Via::Subscriber {
+                return format!("{words}, because {name} is not connected");
+            }
+            words
+        });
         let causes: Vec<_> = causes.take(MAX_NAMES).collect();
         let text = format!("It has reached {receiver}. After that: {}.", causes.join("; "));
         return visible(names::unquoted(system, &text));
@@ -246,6 +253,13 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
         Summary::Undisturbed if handshake.is_retained_copy() => format!(
             "{sender} retains the message, and sends a copy for a new connection or subscription. No QoS forbids that."
         ),
+        Summary::Undisturbed if !told.served_later.is_empty() => {
+            let names = told.served_later.iter().take(MAX_NAMES).map(ToString::to_string);
+            let names = visible(names::unquoted(system, &joined(names, "and")));
+            format!(
+                "It has reached {receiver}, but no session there has kept it for {names}. The next subscription has brought the retained message."
+            )
+        }
         Summary::Undisturbed => purpose(qos).to_owned(),
         Summary::Interrupted => {
             "A packet was lost. Only a new connection with the same session can finish the handshake."

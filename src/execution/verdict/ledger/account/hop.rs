@@ -63,7 +63,7 @@ impl<'a> Hop<'a> {
             return Some(Finding::Forbidden);
         }
         if matches!(reason, Reason::Miss(_) | Reason::Doubt(_)) && self.may_come_as_retained() {
-            reason = Reason::Wait(Wait::Retained);
+            reason = reason.but_retained();
         }
         let broker = self.message.broker.clone();
         Some(Finding::Cause(Cause { reason, broker, via: self.to.via.clone() }))

@@ -70,7 +70,7 @@ impl<'a> WillHop<'a> {
             && !will.payload.is_empty()
             && !ledger.book.retained.contains_key(&place);
         if matches!(reason, Reason::Miss(_)) && is_retained && !has_stayed && !is_overdue {
-            return Reason::Wait(Wait::Retained);
+            return reason.but_retained();
         }
         reason
     }

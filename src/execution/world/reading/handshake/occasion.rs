@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinboard_messaging::mqtt::Packet;
-use twinboard_messaging::program::SensorName;
+use twinboard_messaging::program::{Origin as StateOrigin, SensorName};
 
 use super::Handshake;
 use crate::trace::{Endpoint, Event, PacketEvent};
@@ -141,8 +141,11 @@ fn last_change<'a>(
         let lane = snapshot.lab.history.sensor(&program.name, &sensor.name).iter().rev();
         let mut older = lane.skip_while(|change| change.at > at + REORDERED_TIME);
         let change = older.next().filter(|change| change.at + REACTION_TIME > at)?;
-        let had_state = !matches!(older.next()?.what, ChangeKind::Value(None, None));
-        had_state.then_some((&sensor.name, change))
+        let before = older.next()?;
+        let is_change = !matches!(before.what, ChangeKind::Value(None, None))
+            && words(before) != words(change)
+            && !matches!(sensor.origin, Some((StateOrigin::Restored | StateOrigin::Assumed, _)));
+        is_change.then_some((&sensor.name, change))
     });
     changes.max_by_key(|(_, change)| change.number)
 }

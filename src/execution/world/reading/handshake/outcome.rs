@@ -21,6 +21,8 @@ pub struct Explanation {
     pub missed_by: Vec<SubscriberId>,
     /// Why subscribers lack the message although this hop has delivered it to their broker.
     pub later_causes: Vec<(SubscriberName, Cause)>,
+    /// Those that have got it from that broker only as its retained message.
+    pub served_later: Vec<SubscriberName>,
     pub summary: Summary,
     /// Whether a retained copy of it is still on its way over the same hop.
     pub is_copy_pending: bool,
@@ -70,13 +72,16 @@ impl Handshake {
         let misses = exceptions.filter(|(_, it)| it.outcome() == Outcome::Missed);
         let has_delivered = self.first.receiver().as_board().is_some()
             && steps.iter().filter_map(|step| step.action).any(ReceiverAction::delivers);
-        let unserved = beyond.iter().filter(|(_, it)| it.live == 0 && it.retained == 0);
-        let later_causes = unserved.filter(|_| has_delivered).filter_map(|(subscriber, _)| {
+        let not_live = beyond.iter().filter(|(_, it)| has_delivered && it.live == 0);
+        let (unserved, served_later): (Vec<_>, Vec<_>) =
+            not_live.partition(|(_, it)| it.retained == 0);
+        let later_causes = unserved.into_iter().filter_map(|(subscriber, _)| {
             Some((subscriber.name.clone(), self.cause_for(snapshot, subscriber)?))
         });
         Explanation {
             missed_by: misses.map(|(subscriber, _)| subscriber.id).collect(),
             later_causes: later_causes.collect(),
+            served_later: served_later.into_iter().map(|(it, _)| it.name.clone()).collect(),
             summary: self.summary(&steps),
             steps,
             receipts: beyond.into_iter().map(|(it, counts)| (it.name.clone(), counts)).collect(),

@@ -101,7 +101,7 @@ pub(super) fn check_at_rest(world: &World, truth: &Truth) -> Result<(), Falsehoo
         let is_held = truth.held.iter().any(|held| held.item.1 == item.1);
         for cause in causes.iter().flatten() {
             let is_true = match cause.reason {
-                Reason::Wait(Wait::Retained) => truth.retained.contains(&item.1),
+                Reason::Wait(Wait::Retained(_)) => truth.retained.contains(&item.1),
                 Reason::Wait(Wait::Stalled) => !truth.stalled.is_empty(),
                 Reason::Wait(_) => is_held || !is_old,
                 Reason::Doubt(_) => false,
