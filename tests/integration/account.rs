@@ -112,6 +112,19 @@ fn a_queue_that_mosquitto_had_not_saved_is_told_from_one_that_was_erased() {
     }
 }
 
+#[test]
+fn a_refused_step_between_other_commands_is_the_one_that_is_reported() {
+    let (cut, mend) = ("cut = 'bridge_to_broker1'", "mend = 'bridge_to_broker1'");
+    let stop = "stop = { program = 'card1_monitor' }";
+    let folder = with_script("dual-board", &["wait = 2", cut, stop, CLICK, mend, cut, mend]);
+    let (said, _) = answer_in(folder.path(), &["sim", "--format", "json"]);
+    let report: Value =
+        serde_json::from_str(&said[said.find("{\n").expect("JSON")..]).expect("JSON");
+    let steps = report["steps"].as_array().expect("a list").iter();
+    let failed: Vec<_> = steps.map(|step| step["failed"].is_string()).collect();
+    assert_eq!(failed, [false, false, false, true, false, false, false], "{said}");
+}
+
 const AGREE: &str = "wait_until = { agree = true }\nwithin = 60";
 const QUIET: &str = "wait_until = { quiet = true }\nwithin = 60";
 const CLICK: &str = "toggle = { program = 'card1_monitor', sensor = 1 }";

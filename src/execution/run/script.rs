@@ -22,6 +22,8 @@ pub struct Script {
     next: usize,
     /// The value of `commands_done` that the world must reach before the next step.
     sent: u64,
+    /// The value that it is known to have, although no snapshot has shown that.
+    confirmed: u64,
     waiting_since: Option<Duration>,
     /// Since when the script has waited for a client of the console.
     console_since: Option<Duration>,
@@ -101,6 +103,7 @@ impl Script {
             steps,
             next: 0,
             sent: done,
+            confirmed: 0,
             waiting_since: None,
             console_since: None,
             began: None,
@@ -122,10 +125,24 @@ impl Script {
         &self.steps
     }
 
+    /// Whether what comes next depends on the state of the world. Most commands do not.
+    pub(crate) fn needs_snapshot(&self) -> bool {
+        use StepAction::{Message, Publish, Wait, WaitUntil};
+        self.steps.get(self.next).is_none_or(|step| {
+            matches!(step.action, Message { .. } | Publish { .. } | Wait(_) | WaitUntil { .. })
+        })
+    }
+
+    /// Notes that the last command has reached its goal, in place of a snapshot that shows it.
+    pub(crate) fn confirm(&mut self) {
+        self.confirmed = self.sent;
+        self.unchecked = None;
+    }
+
     /// The next action for this snapshot at time `now`. After [`ScriptAction::Send`] and
     /// [`ScriptAction::StepDone`], call this again at once.
     pub fn next_action(&mut self, snapshot: &Snapshot, now: Duration) -> ScriptAction {
-        if snapshot.commands_done < self.sent {
+        if snapshot.commands_done.max(self.confirmed) < self.sent {
             return ScriptAction::Wait { until: None };
         }
         let began = *self.began.get_or_insert(now);

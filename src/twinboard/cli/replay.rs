@@ -261,6 +261,10 @@ impl VirtualTime for RecordedRun {
     fn snapshot(&mut self) -> Snapshot {
         self.sim_run.snapshot_for_script()
     }
+
+    fn has_news_for_script(&self) -> bool {
+        self.sim_run.world().has_news_for_script()
+    }
 }
 
 #[cfg(test)]

@@ -36,6 +36,15 @@ pub enum WaitFor {
     End,
 }
 
+/// What a world answers to a script that waits for its last command.
+#[doc(hidden)]
+pub enum Answer {
+    /// The command has reached its goal, and a script has nothing else to learn.
+    Done,
+    /// As from [`ScriptTarget::next_snapshot`].
+    Snapshot(Option<Arc<Snapshot>>),
+}
+
 /// A world in which a script can be played.
 pub trait ScriptTarget {
     /// Why the script cannot continue: the world has ended, or the run was stopped.
@@ -56,6 +65,12 @@ pub trait ScriptTarget {
         within: Duration,
         wait_for: WaitFor,
     ) -> Result<Option<Arc<Snapshot>>, Self::Error>;
+    /// Waits for the last command. The time for a snapshot grows with the system, so a world may
+    /// answer without one, unless the script `needs_snapshot`.
+    #[doc(hidden)]
+    fn await_command(&mut self, _needs_snapshot: bool) -> Result<Answer, Self::Error> {
+        self.next_snapshot(COMMAND_TIMEOUT, WaitFor::Command).map(Answer::Snapshot)
+    }
     /// Why the run must end now, in words; none if it can continue.
     fn end_reason(&self) -> Option<String> {
         None
@@ -187,10 +202,11 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
             ScriptAction::StepDone(index) => on_step(index, None),
             // The world has not yet carried out the last command.
             ScriptAction::Wait { until: None } => {
-                if !self.refresh_snapshot(COMMAND_TIMEOUT, WaitFor::Command)?
-                    && self.target.end_reason().is_none()
-                {
-                    return Err(self.target.timeout_error());
+                match self.target.await_command(script.needs_snapshot())? {
+                    Answer::Done => script.confirm(),
+                    Answer::Snapshot(Some(next)) => self.snapshot = next,
+                    Answer::Snapshot(None) if self.target.end_reason().is_some() => {}
+                    Answer::Snapshot(None) => return Err(self.target.timeout_error()),
                 }
             }
             ScriptAction::Wait { until: Some(until) } => {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use twinboard_configuration::system::command::Command;
 
-use super::{ScriptTarget, WaitFor};
+use super::{Answer, ScriptTarget, WaitFor};
 use crate::world::sim::World;
 use crate::world::snapshot::Snapshot;
 
@@ -29,6 +29,11 @@ pub trait VirtualTime {
     fn run_until(&mut self, until: Duration);
     /// The current state, as scripts see it.
     fn snapshot(&mut self) -> Snapshot;
+    /// Whether [`Answer::Done`] would be untrue.
+    #[doc(hidden)]
+    fn has_news_for_script(&self) -> bool {
+        true
+    }
 }
 
 impl VirtualTime for World {
@@ -86,6 +91,14 @@ impl<T: VirtualTime> ScriptTarget for T {
             self.run_until(now + wait.min(within));
         }
         Ok(Some(Arc::new(self.snapshot())))
+    }
+
+    fn await_command(&mut self, needs_snapshot: bool) -> Result<Answer, Infallible> {
+        self.run_until(VirtualTime::now(self) + SNAPSHOT_EVERY);
+        if needs_snapshot || self.has_news_for_script() {
+            return Ok(Answer::Snapshot(Some(Arc::new(self.snapshot()))));
+        }
+        Ok(Answer::Done)
     }
 
     fn end_reason(&self) -> Option<String> {

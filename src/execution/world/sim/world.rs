@@ -315,6 +315,15 @@ impl World {
         self.snapshot_as_judged(self.world_record().ledger.journeys())
     }
 
+    /// Whether a snapshot would show a script a refused command, a loop, or clients of the console.
+    #[doc(hidden)]
+    pub fn has_news_for_script(&self) -> bool {
+        let record = self.world_record();
+        record.why_not_done.is_some()
+            || record.found_loop.is_some()
+            || record.has_reader_of_messages()
+    }
+
     /// A cheaper snapshot, whose journeys and account are there only if a script reads them.
     pub(crate) fn snapshot_for_script(&mut self) -> Snapshot {
         if self.world_record().has_reader_of_messages() {
