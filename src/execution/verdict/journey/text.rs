@@ -254,14 +254,16 @@ fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &S
     }
 }
 
+/// Whether a built-in program discards its session when it connects. A broker may still have one
+/// from before an edit.
+pub fn starts_clean(system: &System, program: &str) -> bool {
+    system.programs().any(|(_, name, it)| {
+        name.as_str() == program && it.setup.is_built_in() && it.setup.facts.session.clean_session
+    })
+}
+
 fn why_queued(hop: &Hop, to: &str, system: &System) -> String {
-    // The session may be older than an edit of its program.
-    let starts_clean = system.programs().any(|(_, name, program)| {
-        hop.to.cable() == Some(name.as_str())
-            && program.setup.is_built_in()
-            && program.setup.facts.session.clean_session
-    });
-    if starts_clean {
+    if hop.to.cable().is_some_and(|program| starts_clean(system, program)) {
         return format!(
             "{} will connect with a clean session, which discards that queue.",
             capitalized(to)

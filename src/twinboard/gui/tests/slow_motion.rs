@@ -420,10 +420,9 @@ fn the_result_says_what_keeps_a_message_from_a_subscriber_beyond_the_hop() {
     let not_queued = format!(
         "{after} not queued for Card 2 monitor, which was disconnected and had a clean session"
     );
-    let retained = "no session there has kept it for Card 2 monitor";
     let cases: [(&[&str], &[&str], &str); 2] = [
         (&[stop], &[&queued], "Card 2 monitor got it once"),
-        (&[session, stop], &[&not_queued], retained),
+        (&[session, stop], &[&not_queued], "but Card 2 monitor was disconnected and had a clean"),
     ];
     for (clicks, before_start, after_start) in cases {
         let mut app = simulated(files(Example::DualBoard, 2, false), "native");

@@ -5,6 +5,7 @@ use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::files::edit::{NewTile, SensorText};
 use twinboard_configuration::system::System;
 use twinboard_execution::world::history::ChangeKind;
+use twinboard_execution::world::reading::handshake::Reader;
 use twinboard_execution::world::reading::truth;
 use twinboard_messaging::mqtt::Topic;
 
@@ -14,6 +15,7 @@ use crate::gui::app::arrangement::Screen;
 use crate::gui::editor::Suggestion;
 use crate::gui::style::tokens::{DARK, LIGHT};
 use crate::gui::texts::event_text::Level;
+use crate::gui::texts::handshake_text;
 
 fn dual_board(size: egui::Vec2) -> TestApp {
     let mut app = TestApp::playing("dual-board", size);
@@ -77,11 +79,23 @@ fn a_queue_is_not_promised_to_a_program_that_will_start_clean() {
     let mut lab = SimLab::builtin("dual-board");
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     folder.set_switch("card2_monitor", NodeSwitch::PersistentSession(false)).expect("a program");
-    lab.act("card2_monitor", Action::Stop).execute(change_to(folder)).click("card1_monitor", 2);
+    lab.act("card2_monitor", Action::Stop).execute(change_to(folder));
+    let first = lab.snapshot().entries.last_number();
+    lab.click("card1_monitor", 2);
     let snapshot = lab.snapshot();
     TestApp::new(&snapshot).expect(&["will connect with a clean session, which discards"]);
     TestApp::window(&snapshot, "card2_monitor", DESKTOP)
         .expect(&["It will start with a clean session, which discards 1 queued message."]);
+    assert!(reason_on_bridge(&snapshot, first).contains("new clean session will discard"));
+    let snapshot = lab.act("card2_monitor", Action::Start).snapshot();
+    let reason = reason_on_bridge(&snapshot, first);
+    assert!(reason.contains("was discarded with its session"), "{reason}");
+}
+
+/// The reason below the diagram of the first handshake on the bridge since an entry.
+fn reason_on_bridge(snapshot: &Snapshot, since: u64) -> String {
+    let all = Reader::of_cables([CableName::new("bridge_to_broker1")].into(), since).read(snapshot);
+    handshake_text::reason(&snapshot.system, &all[0], &all[0].explain(snapshot, &all))
 }
 
 #[test]
@@ -89,14 +103,12 @@ fn a_retained_message_that_finds_a_full_queue_says_so() {
     let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
     folder.files.get_mut("board2.conf").expect("a file").insert_str(0, "max_queued_messages 1\n");
     let mut lab = SimLab::of(&folder);
-    lab.act("card2_monitor", Action::Stop).click("card1_monitor", 1).click("card1_monitor", 2);
-    let account = lab.snapshot().lab.account;
-    let causes = account.subscribers.iter().flat_map(|it| &it.exceptions).map(|it| it.why());
-    let causes: Vec<_> = causes.collect();
-    assert!(
-        causes.iter().any(|it| it.contains("whose queue was full, but retained")),
-        "{causes:?}"
-    );
+    lab.act("card2_monitor", Action::Stop).click("card1_monitor", 1);
+    let first = lab.snapshot().entries.last_number();
+    let reason = reason_on_bridge(&lab.click("card1_monitor", 2).snapshot(), first);
+    assert!(reason.contains("whose queue was full, but retained"), "{reason}");
+    let reason = reason_on_bridge(&lab.act("card2_monitor", Action::Start).snapshot(), first);
+    assert!(reason.contains("but the queue of Card 2 monitor was full"), "{reason}");
 }
 
 #[test]
@@ -156,6 +168,9 @@ fn other_values_or_another_unit_of_a_sensor_raise_no_alarm() {
         lab.toggle("water", "pump").toggle("water", "level").toggle("panel", "mode");
         edit(&mut folder).expect(what);
         lab.execute(change_to(folder));
+        let history = lab.snapshot().lab.history;
+        let mut changes = ["water", "panel"].into_iter().flat_map(|it| history.part(it));
+        assert!(!changes.any(|it| matches!(it.what, ChangeKind::Problem(_))), "{what}");
         for moment in ["after the edit", "after a restart"] {
             let app = TestApp::new(&lab.snapshot());
             assert_eq!(app.verdict_level(), Level::Good, "{what}, {moment}: {:?}", app.names());

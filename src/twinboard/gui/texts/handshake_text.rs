@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::PacketEvent;
-use twinboard_execution::verdict::account::{Reason, Via, Wait};
+use twinboard_execution::verdict::account::{Cause, Reason, SubscriberName, Via, Wait};
+use twinboard_execution::verdict::journey::text::starts_clean;
+use twinboard_execution::verdict::journey::{HopState, Loss};
 use twinboard_execution::world::reading::handshake::{
     Explanation, Handshake, Occasion, Passage, ReceiverAction, Step, Summary,
 };
+use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{Packet, PacketKind, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible};
 
@@ -233,18 +236,45 @@ pub(crate) fn outcome(
     (sentences.join(" "), level)
 }
 
+/// Why a subscriber lacks a message that its broker has.
+fn later_cause(system: &System, name: &SubscriberName, cause: &Cause) -> String {
+    let words = cause.about(&name.to_string());
+    if cause.reason != Reason::Wait(Wait::Queued) || cause.via != Via::Subscriber {
+        return words;
+    }
+    match name {
+        SubscriberName::Program(program) if starts_clean(system, program.as_str()) => {
+            format!("{words}, but its new clean session will discard that queue")
+        }
+        _ => format!("{words}, because {name} is not connected"),
+    }
+}
+
+/// Why a subscriber has got only the retained copy of a message that its broker had.
+fn why_only_retained(system: &System, name: &SubscriberName, loss: Option<&HopState>) -> String {
+    let is_clean = matches!(name, SubscriberName::Program(it) if starts_clean(system, it.as_str()));
+    match loss {
+        None if is_clean => format!("{name} was disconnected and had a clean session"),
+        None => format!("{name} had no persistent session with a subscription there"),
+        Some(HopState::Lost(Loss::SessionEnded)) => {
+            format!("the queue of {name} was discarded with its session")
+        }
+        Some(HopState::Dropped(DropReason::QueueFull) | HopState::BeyondQueueLimit) => {
+            format!("the queue of {name} was full")
+        }
+        Some(HopState::Dropped(DropReason::Away)) => {
+            format!("{name} was disconnected, and QoS 0 is not queued")
+        }
+        _ => format!("{name} did not get it at that time"),
+    }
+}
+
 /// Why the handshake delivers its message so often.
 pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation) -> String {
     let [sender, receiver] = ends(system, &handshake.first);
     let qos = handshake.publish.qos;
     if !told.later_causes.is_empty() {
-        let causes = told.later_causes.iter().map(|(name, cause)| {
-            let words = cause.about(&name.to_string());
-            if cause.reason == Reason::Wait(Wait::Queued) && cause.via == Via::Subscriber {
-                return format!("{words}, because {name} is not connected");
-            }
-            words
-        });
+        let causes = told.later_causes.iter().map(|(name, cause)| later_cause(system, name, cause));
         let causes: Vec<_> = causes.take(MAX_NAMES).collect();
         let text = format!("It has reached {receiver}. After that: {}.", causes.join("; "));
         return visible(names::unquoted(system, &text));
@@ -253,12 +283,10 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
         Summary::Undisturbed if handshake.is_retained_copy() => format!(
             "{sender} retains the message, and sends a copy for a new connection or subscription. No QoS forbids that."
         ),
-        Summary::Undisturbed if !told.served_later.is_empty() => {
-            let names = told.served_later.iter().take(MAX_NAMES).map(ToString::to_string);
-            let names = visible(names::unquoted(system, &joined(names, "and")));
-            format!(
-                "It has reached {receiver}, but no session there has kept it for {names}. The next subscription has brought the retained message."
-            )
+        Summary::Undisturbed if let Some((name, loss)) = told.served_later.first() => {
+            let why = why_only_retained(system, name, loss.as_ref());
+            let why = visible(names::unquoted(system, &why));
+            format!("It has reached {receiver}, but {why}. The next subscription has brought the retained message.")
         }
         Summary::Undisturbed => purpose(qos).to_owned(),
         Summary::Interrupted => {

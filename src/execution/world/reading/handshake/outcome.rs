@@ -21,8 +21,9 @@ pub struct Explanation {
     pub missed_by: Vec<SubscriberId>,
     /// Why subscribers lack the message although this hop has delivered it to their broker.
     pub later_causes: Vec<(SubscriberName, Cause)>,
-    /// Those that have got it from that broker only as its retained message.
-    pub served_later: Vec<SubscriberName>,
+    /// Those that have got it from that broker only as its retained message, each with what had
+    /// become of the live one.
+    pub served_later: Vec<(SubscriberName, Option<HopState>)>,
     pub summary: Summary,
     /// Whether a retained copy of it is still on its way over the same hop.
     pub is_copy_pending: bool,
@@ -78,10 +79,13 @@ impl Handshake {
         let later_causes = unserved.into_iter().filter_map(|(subscriber, _)| {
             Some((subscriber.name.clone(), self.cause_for(snapshot, subscriber)?))
         });
+        let served_later = served_later.into_iter().map(|(subscriber, _)| {
+            (subscriber.name.clone(), journey.as_ref().and_then(|it| loss_for(it, subscriber)))
+        });
         Explanation {
             missed_by: misses.map(|(subscriber, _)| subscriber.id).collect(),
             later_causes: later_causes.collect(),
-            served_later: served_later.into_iter().map(|(it, _)| it.name.clone()).collect(),
+            served_later: served_later.collect(),
             summary: self.summary(&steps),
             steps,
             receipts: beyond.into_iter().map(|(it, counts)| (it.name.clone(), counts)).collect(),
@@ -177,4 +181,12 @@ impl Handshake {
             Summary::Undisturbed
         }
     }
+}
+
+/// How a message has failed on its last hop to a subscriber.
+fn loss_for(journey: &Journey, subscriber: &SubscriberAccount) -> Option<HopState> {
+    let client = &subscriber.session.client;
+    let hops = journey.hops.iter().filter(|hop| hop.to.session() == Some(client));
+    let mut states = hops.flat_map(|hop| [&hop.state].into_iter().chain(&hop.delay));
+    states.find(|state| state.is_loss() || **state == HopState::BeyondQueueLimit).cloned()
 }
