@@ -1,4 +1,4 @@
-# Tests and packages with the project's own scripts. A tag such as v0.1.8 also makes a release, and publishes the web
+# Tests and packages with the project's own scripts. A tag such as v0.1.9 also makes a release, and publishes the web
 # version: see assets/manual/contributing.md.
 name: CI
 
