@@ -9,7 +9,7 @@ on:
   pull_request:
   workflow_dispatch:
   schedule:
-    # Once a week, the long searches run in full.
+    # Once a week, the long searches run in full, and the dependencies are checked for advisories.
     - cron: "17 3 * * 1"
 
 permissions:
@@ -34,7 +34,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cargo/registry
@@ -59,7 +59,7 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
-      - uses: actions/cache@v4
+      - uses: actions/cache@v6
         with:
           path: |
             /usr/local/cargo/registry
@@ -68,6 +68,17 @@ jobs:
       - run: .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }}
       - name: Keep only the dependencies in the cache
         run: cargo clean --workspace --target-dir ~/.cache/twinboard-ci/target
+
+  advisories:
+    # An advisory can appear without a change here, so it holds no change back.
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo install cargo-audit --version 0.22.1 --locked
+      - run: cargo audit
 
   package:
     if: github.event_name != 'pull_request' && github.event_name != 'schedule'
