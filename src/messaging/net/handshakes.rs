@@ -302,7 +302,6 @@ where
     Ok((inner, Translation::of_messages(socket, outer)))
 }
 
-#[expect(clippy::result_large_err, reason = "the library sets the type")]
 fn choose_subprotocol(
     request: &Request,
     mut response: Response,
