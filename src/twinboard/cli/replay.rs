@@ -262,8 +262,8 @@ impl VirtualTime for RecordedRun {
         self.sim_run.snapshot_for_script()
     }
 
-    fn has_news_for_script(&self) -> bool {
-        self.sim_run.world().has_news_for_script()
+    fn script_needs_snapshot(&self) -> bool {
+        self.sim_run.world().script_needs_snapshot()
     }
 }
 

@@ -29,9 +29,9 @@ pub trait VirtualTime {
     fn run_until(&mut self, until: Duration);
     /// The current state, as scripts see it.
     fn snapshot(&mut self) -> Snapshot;
-    /// Whether [`Answer::Done`] would be untrue.
+    /// Whether a script must look at a snapshot after its command, for example to see a refusal.
     #[doc(hidden)]
-    fn has_news_for_script(&self) -> bool {
+    fn script_needs_snapshot(&self) -> bool {
         true
     }
 }
@@ -95,7 +95,7 @@ impl<T: VirtualTime> ScriptTarget for T {
 
     fn await_command(&mut self, needs_snapshot: bool) -> Result<Answer, Infallible> {
         self.run_until(VirtualTime::now(self) + SNAPSHOT_EVERY);
-        if needs_snapshot || self.has_news_for_script() {
+        if needs_snapshot || self.script_needs_snapshot() {
             return Ok(Answer::Snapshot(Some(Arc::new(self.snapshot()))));
         }
         Ok(Answer::Done)

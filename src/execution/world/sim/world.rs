@@ -317,7 +317,7 @@ impl World {
 
     /// Whether a snapshot would show a script a refused command, a loop, or clients of the console.
     #[doc(hidden)]
-    pub fn has_news_for_script(&self) -> bool {
+    pub fn script_needs_snapshot(&self) -> bool {
         let record = self.world_record();
         record.why_not_done.is_some()
             || record.found_loop.is_some()
