@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, HostName, Node, NodeIndex, NodeName, Role, System};
-use twinboard_messaging::program::sensors::handover::Handover;
+use twinboard_messaging::program::sensors::handover::{Handover, OldPublishers};
 use twinboard_messaging::program::sensors::preset::is_preset;
 use twinboard_messaging::program::{ProgramState, Setup};
 
@@ -77,8 +77,12 @@ async fn replace_nodes<W: WorldBackend>(world: &mut W, new: Arc<System>) -> Resu
     // If this fails, the old system starts again.
     let mut result = world.replace_system(new).await;
     let system = Arc::clone(world.system());
+    let edits = programs
+        .iter()
+        .filter_map(|program| Some((program.setup, with_sensors(system.find(program.name)?)?)));
+    let old_publishers = OldPublishers::among(edits);
     for program in &programs {
-        hand_over(world, system.node_index(program.name)?, program);
+        hand_over(world, system.node_index(program.name)?, program, &old_publishers);
     }
     for board in switched_disks(&old, &system) {
         result = result.and(world.archive_disk(system.host_index(&board)?));
@@ -277,10 +281,16 @@ fn with_sensors(node: &Node) -> Option<&Setup> {
 }
 
 /// Gives the states of an ended program to the one at `index` of the present system.
-fn hand_over<W: WorldBackend>(world: &mut W, index: NodeIndex, old: &EndedProgram<'_>) {
+fn hand_over<W: WorldBackend>(
+    world: &mut W,
+    index: NodeIndex,
+    old: &EndedProgram<'_>,
+    old_publishers: &OldPublishers,
+) {
     let system = Arc::clone(world.system());
     let Some(new) = with_sensors(system.node(index)) else { return };
     let mut handover = Handover::new(old.setup, &old.state, old.was_online, new);
+    handover.old_publishers.clone_from(old_publishers);
     let removals = world.recorded().before_removals.entry(old.name.clone()).or_default();
     let undone = removals.extract_if(.., |(setup, _)| setup.sensors == new.sensors).last();
     if new.sensors.len() < old.setup.sensors.len() && is_preset(new.kind.name) {

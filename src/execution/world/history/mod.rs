@@ -46,8 +46,6 @@ const MANY_PROBLEMS: usize = MAX_CHANGES / 10;
 const MAX_CHARS: usize = 200;
 /// Problems of one part that follow each other within this time are one change.
 const BURST: Duration = Duration::from_secs(1);
-/// An edited program has read its old retained messages within this time.
-const AFTER_EDIT: Duration = Duration::from_secs(3);
 
 /// The changes of one sensor or part, oldest first.
 pub(crate) type Lane = VecDeque<Change>;
@@ -136,8 +134,6 @@ pub struct History {
     pub old_subscriptions: Arc<OldSubscriptions>,
     /// The number of the entry with which a program has last restarted for an edit.
     pub last_edit: u64,
-    /// When each program has last done that.
-    edited_at: Arc<BTreeMap<NodeName, Duration>>,
     /// Whether the brokers have retained the last states of the programs.
     pub retention: retention::Retention,
     /// When a primary last answered the alive check of its standby, by the cable between them.
@@ -251,9 +247,6 @@ impl History {
                     self.add(action.subject, entry, ChangeKind::Command(Arc::clone(entry)));
                 }
             }
-            // An old message may not fit the edited sensors, which is no problem.
-            Event::Program { program, event: ProgramEvent::Ignored { .. } }
-                if self.edited_at.get(program).is_some_and(|at| entry.at < *at + AFTER_EDIT) => {}
             Event::Program {
                 program,
                 event: ProgramEvent::Ignored { .. } | ProgramEvent::Odd { .. },
@@ -269,9 +262,8 @@ impl History {
                     ChangeKind::Problem(Problem::Reported(Arc::clone(entry))),
                 );
             }
-            Event::Note(_) if let Some(Fact::ProgramEdited { program }) = entry.event.fact() => {
+            Event::Note(_) if matches!(entry.event.fact(), Some(Fact::ProgramEdited { .. })) => {
                 self.last_edit = entry.number;
-                Arc::make_mut(&mut self.edited_at).insert(program, entry.at);
             }
             Event::Note(_) => {
                 if let Some((board, _)) = entry.event.broker_failure() {

@@ -1,9 +1,11 @@
 //! Lets a program keep the states of its sensors when the user edits it. The edited program is a
 //! new process, but an edit is no failure, and must not look like one.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
-use super::Sensor;
+use super::{Sensor, SensorTopic, payload};
 use crate::mqtt::Topic;
 use crate::program::{Event, ProgramState, SensorState, Setup};
 
@@ -13,6 +15,46 @@ pub struct Handover {
     pub(super) states: Vec<KeptState>,
     /// Whether the old process was connected, so that no retained message is newer than its states.
     pub is_current: bool,
+    pub old_publishers: OldPublishers,
+}
+
+/// The programs whose own sensors an edit has changed, as they were before it. Brokers still keep
+/// their messages, which may not fit the new sensors.
+#[derive(Debug, Clone, Default)]
+pub struct OldPublishers(Vec<OldPublisher>);
+
+#[derive(Debug, Clone)]
+struct OldPublisher {
+    sensors: Arc<[Sensor]>,
+    topics: Arc<[SensorTopic]>,
+}
+
+impl OldPublishers {
+    /// Takes the old and the new setup of each edited program.
+    pub fn among<'a>(edits: impl Iterator<Item = (&'a Setup, &'a Setup)>) -> Self {
+        let own = |setup: &'a Setup| setup.sensors.iter().filter(|sensor| sensor.is_own());
+        let changed = edits.filter(|(old, new)| own(old).ne(own(new)));
+        let all = changed.map(|(old, _)| OldPublisher {
+            sensors: Arc::clone(&old.sensors),
+            topics: Arc::clone(&old.sensor_topics),
+        });
+        Self(all.collect())
+    }
+
+    /// Whether one of them could have published this payload. The topic is not compared, because a
+    /// bridge may have changed it.
+    pub(super) fn may_have_sent(&self, payload: &[u8]) -> bool {
+        self.0.iter().any(|OldPublisher { sensors, topics }| {
+            let mut published = topics.iter().filter(|topic| topic.publish);
+            let is_possible = |(place, value): &(Option<usize>, Value)| {
+                place.is_none_or(|place| sensors[place].has(value))
+            };
+            published.any(|topic| {
+                let found = payload::parse(payload, topic, sensors, true);
+                found.is_ok_and(|found| found.iter().all(is_possible))
+            })
+        })
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -40,7 +82,7 @@ impl Handover {
                 is_new: sensor.name != shown.name,
             })
         });
-        Self { states: states.collect(), is_current }
+        Self { states: states.collect(), is_current, old_publishers: OldPublishers::default() }
     }
 
     /// Adds the own sensors that an edit had removed. The program has shown `earlier` when it last had

@@ -27,7 +27,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::handover::{Handover, KeptState};
+use super::handover::{Handover, KeptState, OldPublishers};
 use super::heartbeat::Heartbeats;
 use super::payload::{self, Unread};
 use super::read::ReadRules;
@@ -54,6 +54,8 @@ pub struct Sensors {
     read_rules: ReadRules,
     /// After a [`Handover`], until the first fence: its states are newer than any retained message.
     has_current_states: bool,
+    /// In the same time, it skips their kept messages without a report if it cannot read them.
+    old_publishers: OldPublishers,
     state: ProgramState,
     /// The value of each sensor, by its place.
     values: Vec<Option<Value>>,
@@ -147,6 +149,7 @@ impl Sensors {
             remote: Arc::default(),
             read_rules: ReadRules::default(),
             has_current_states: false,
+            old_publishers: OldPublishers::default(),
         }
     }
 
@@ -258,6 +261,7 @@ impl Sensors {
         if *topic == self.fence.topic {
             if self.fence.receive(payload) {
                 self.has_current_states = false;
+                self.old_publishers = OldPublishers::default();
                 self.merge(now, Origin::Restored);
                 self.show_bridge(now);
             }
@@ -311,6 +315,7 @@ impl Sensors {
                     if why.lacks_keys
                         && self.topics[at].was_heard
                         && !self.read_rules.is_preset => {}
+                Err(_) if kept.is_some() && self.old_publishers.may_have_sent(payload) => {}
                 Err(why) => {
                     unread.push(why);
                     continue;
@@ -621,6 +626,7 @@ impl Program for Sensors {
 
     fn take_over(&mut self, handover: Handover) {
         self.has_current_states = handover.is_current;
+        self.old_publishers = handover.old_publishers;
         for KeptState { place, value, shown: old, .. } in handover.states {
             let Some((origin, at)) = old.origin else { continue };
             self.set(place, value, origin, at);

@@ -168,14 +168,45 @@ fn other_values_or_another_unit_of_a_sensor_raise_no_alarm() {
         lab.toggle("water", "pump").toggle("water", "level").toggle("panel", "mode");
         edit(&mut folder).expect(what);
         lab.execute(change_to(folder));
-        let history = lab.snapshot().lab.history;
-        let mut changes = ["water", "panel"].into_iter().flat_map(|it| history.part(it));
-        assert!(!changes.any(|it| matches!(it.what, ChangeKind::Problem(_))), "{what}");
+        for program in ["water", "panel"] {
+            assert_eq!(ignored_by(&lab.snapshot(), program), (0, false), "{what}, {program}");
+        }
         for moment in ["after the edit", "after a restart"] {
             let app = TestApp::new(&lab.snapshot());
             assert_eq!(app.verdict_level(), Level::Good, "{what}, {moment}: {:?}", app.names());
             lab.act("water", Action::Restart).act("panel", Action::Restart);
         }
+    }
+}
+
+/// How many messages a program has ignored, and whether its row in the timeline has a problem.
+fn ignored_by(snapshot: &Snapshot, program: &str) -> (u64, bool) {
+    let mut programs = snapshot.programs();
+    let (_, view) = programs.find(|(_, it)| it.name.as_str() == program).expect("a program");
+    let mut changes = snapshot.lab.history.part(program).iter();
+    (view.state.ignored_count, changes.any(|it| matches!(it.what, ChangeKind::Problem(_))))
+}
+
+#[test]
+fn a_bad_message_is_reported_also_at_an_edit() {
+    let publish = |payload: &str| format!("mosquitto_pub -p 1883 -r -t east/door -m {payload}");
+    // `true` has fitted the sensor before the edit.
+    for (before, after) in [(None, Some("true")), (None, Some("junk")), (Some("junk"), None)] {
+        let mut folder = fixtures::doors("topic # out 2");
+        let mut lab = SimLab::of(&folder);
+        if let Some(payload) = before {
+            lab.act("east_sensors", Action::Stop).console(&publish(payload));
+        }
+        let range = SensorText { name: "door".to_owned(), values: "10 to 40".to_owned() };
+        folder.edit_sensor("east_sensors", 0, &range).expect("a sensor");
+        folder.refresh_displays().expect("a display");
+        lab.0.execute(change_to(folder));
+        lab.wait(Duration::from_millis(500));
+        if let Some(payload) = after {
+            assert_eq!(ignored_by(&lab.snapshot(), "hub_values"), (0, false));
+            lab.console(&publish(payload));
+        }
+        assert_eq!(ignored_by(&lab.snapshot(), "hub_values"), (1, true), "{before:?} {after:?}");
     }
 }
 
