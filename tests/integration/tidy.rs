@@ -406,6 +406,21 @@ fn the_files_that_comments_name_exist() {
     });
 }
 
+/// Cargo packages only a crate's own folder, and git for Windows makes no symbolic links.
+#[test]
+fn each_crate_has_a_copy_of_the_licences() {
+    let read = |file: &Path| std::fs::read_to_string(root().join(file)).ok();
+    let manifest = read("Cargo.toml".as_ref()).expect("a manifest");
+    let manifest: toml::Table = manifest.parse().expect("valid TOML");
+    for member in manifest["workspace"]["members"].as_array().expect("a list") {
+        for name in ["LICENSE-APACHE", "LICENSE-MIT"] {
+            let original = read(name.as_ref()).expect("a licence");
+            let copy = Path::new(member.as_str().expect("a folder")).join(name);
+            assert_eq!(read(&copy), Some(original), "{}", copy.display());
+        }
+    }
+}
+
 #[test]
 fn no_folder_has_too_many_files() {
     let mut counts: BTreeMap<PathBuf, usize> = BTreeMap::new();
