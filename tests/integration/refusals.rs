@@ -1,7 +1,13 @@
 //! A broker that turns away a built-in program or a bridge again and again is named, with its reason.
 
+use twinboard::conf::Folder;
+use twinboard::system::{Command, System};
+use twinboard_configuration::compat::markers::cause_in;
+
 use crate::common::answer::{BOTH_WORLDS, answer_in, assert_says, with_script};
+use crate::common::live;
 use crate::common::process::free_port;
+use crate::common::world::{BRIDGE, World};
 
 /// The causes in the report of a built-in system whose config file has more lines.
 fn causes(system: &str, (conf, lines): (&str, &str), steps: &[&str], command: &[&str]) -> String {
@@ -79,14 +85,23 @@ fn restarts_and_cuts_are_no_refusals() {
     }
 }
 
+/// No script can wait for a failed attempt, and Windows takes seconds to refuse a connection.
 fn check_mistyped_port(engine: &str) {
-    let folder = with_script("dual-board", &["wait = 4"]);
     let address = format!("localhost:{}", free_port());
-    let file = folder.path().join("board2.conf");
-    let text = std::fs::read_to_string(&file).expect("a config file");
-    std::fs::write(file, text.replace("localhost:1883", &address)).expect("a file");
-    let (said, _) = answer_in(folder.path(), &[BOTH_WORLDS[1], &["--engine", engine]].concat());
-    let cause = said.lines().find(|line| line.trim_start().starts_with("cause")).expect(&said);
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    let conf = folder.files.get_mut("board2.conf").expect("a config file");
+    *conf = conf.replace("localhost:1883", &address);
+    let opened = folder.open_with("host", &[engine.parse().expect("an engine")]);
+    let system = System::new("dual-board", opened.expect("a scenario")).expect("a valid system");
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::of(live::start(system, data.path()));
+    world.wait_until("the bridge has failed", |snapshot| {
+        snapshot.disconnected_parts().iter().any(|part| part.name == BRIDGE)
+    });
+    world.execute_ok(Command::Judge);
+    let notes = world.snapshot().verdict.notes.join("\n");
+    world.end();
+    let cause = notes.lines().find_map(cause_in).expect(&notes);
     assert_says(cause, &["the bridge `bridge_to_broker1` is not connected", &address], &[]);
 }
 
