@@ -45,7 +45,11 @@ pub enum LiveRequest {
     /// Sends a request to the HTTP listener of this board.
     SendHttp(HostName, HttpCall),
     /// After *Save as*: copies the state to this data folder, and goes on there.
-    CopyDataTo(PathBuf),
+    CopyDataTo {
+        folder: PathBuf,
+        /// Whether the old data folder keeps the state only as an archive.
+        archives_old: bool,
+    },
     /// Changes the system and its state while all nodes are stopped, so that no files run on the
     /// state of others.
     ChangeWithState(Arc<System>, StateSwap),

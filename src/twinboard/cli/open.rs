@@ -30,7 +30,7 @@ use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
 use super::data::saved_files::SavedFiles;
-use super::data::{DataRoot, drafts};
+use super::data::{DataRoot, KILLED_PROCESS_TIMEOUT, drafts};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::gui;
@@ -68,7 +68,7 @@ pub(crate) fn open(
     let data = root.find(folder, now)?;
     let host = &host_name();
     let mut system = self::system(folder, &args.engine, host)?;
-    let lock = data.lock()?;
+    let lock = data.lock_within(KILLED_PROCESS_TIMEOUT)?;
     let saved_files =
         if folder.is_draft() { SavedFiles::Unknown } else { SavedFiles::compare(&data, folder) };
     let start = drafts::Start {

@@ -117,7 +117,7 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     }
     let mut folder = sim.scenario.folder()?;
     if sim.windows.windows
-        && let Some(status) = super::windows::ask_and_restart(&folder, &sim.scenario)?
+        && let Some(status) = super::windows::ask_and_restart(&folder, &sim.scenario, &sim.engine)?
     {
         return Ok(status);
     }

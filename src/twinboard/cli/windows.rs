@@ -41,7 +41,7 @@ use twinboard_messaging::net;
 
 use super::data::keeper::Keeper;
 use super::data::{DataRoot, drafts};
-use super::process::signals;
+use super::process::{output, signals};
 use super::script::trace_files::{TraceFiles, TraceSink};
 use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
 use crate::cli::open::{Opened, Purpose, Scenario};
@@ -92,7 +92,9 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     #[cfg(target_os = "linux")]
     keep_freed_memory();
     let folder = windows.scenario.folder()?;
-    if let Some(status) = ask_and_restart(&folder, &windows.scenario)? {
+    if let Some(status) =
+        ask_and_restart(&folder, &windows.scenario, &windows.scenario_args.engine)?
+    {
         return Ok(status);
     }
     let (changed, ready) = repaint_callbacks();
@@ -211,20 +213,34 @@ fn start_notes(opened: &Opened) -> Vec<StartNote> {
     notes
 }
 
-/// Asks the user what the files leave unclear, such as which broker a bridge's address means, and
-/// starts the program again with the answers as options. Returns `None` if there is no question,
-/// and otherwise the exit status.
+/// Lets the user correct files that cannot start, or asks what they leave unclear, such as which
+/// broker a bridge's address means. Then it starts the program again, with the answers as options.
+/// Returns `None` if there is nothing to ask, and otherwise the exit status.
 pub(super) fn ask_and_restart(
     folder: &Folder,
     scenario: &Scenario,
+    engines: &[EngineOverride],
 ) -> anyhow::Result<Option<ExitCode>> {
+    let mut program = process::Command::new(open::program_path()?);
+    program.args(std::env::args_os().skip(1));
+    let source = gui::Source {
+        engines: engines.to_vec(),
+        ..gui::Source::new(folder.clone(), &open::host_name())
+    };
+    if let Some(correction) = gui::Correction::needed_by(source) {
+        if let Err(mistakes) = open::system(folder, engines, &open::host_name()) {
+            output::error(&mistakes);
+        }
+        if !gui::correct(&folder.name, correction)? {
+            return Ok(Some(ExitCode::FAILURE));
+        }
+        return start_again(program).map(Some);
+    }
     let Some(answers) = gui::ask(folder, &scenario.choices.choices()).transpose()? else {
         return Ok(None);
     };
     // There are no answers if the user has closed the dialog.
     let Some(answers) = answers else { return Ok(Some(ExitCode::SUCCESS)) };
-    let mut program = process::Command::new(open::program_path()?);
-    program.args(std::env::args_os().skip(1));
     program.args(answers.addresses.iter().map(|answer| format!("--address={answer}")));
     program.args(answers.variants.iter().map(|file| format!("--variant={file}")));
     start_again(program).map(Some)

@@ -47,7 +47,7 @@ pub use self::app::screen;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::screen::{DisplayError, display_available};
 #[cfg(feature = "live")]
-pub(crate) use self::app::start::ask;
+pub(crate) use self::app::start::{ask, correct};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::start::{ask_for_brokers, show_error};
 #[cfg(all(test, feature = "live"))]
@@ -57,7 +57,9 @@ pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
 #[cfg(feature = "live")]
-pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NotStarted};
+pub(crate) use editor::correction::Correction;
+#[cfg(feature = "live")]
+pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NewData, NotStarted};
 pub use editor::{Disk, Source};
 
 /// For `--help`, and for the Lab's help.

@@ -11,6 +11,7 @@ use std::path::Path;
 use similar::{Algorithm, DiffTag, capture_diff_slices};
 
 use crate::conf::paths::{is_conf, is_inside, name, parent};
+use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::edit::line_end;
 use crate::files::folder::home::{HOME_FILE, Home};
 use crate::files::folder::transaction::{Contents, Transaction};
@@ -49,6 +50,13 @@ impl Folder {
     /// Whether these are files that the user has not saved yet.
     pub fn is_draft(&self) -> bool {
         self.path().is_some_and(|path| draft_time(path).is_some())
+    }
+
+    /// The folder into which edits are saved. A draft has none, and a lesson must stay as it is for
+    /// the next learner.
+    #[doc(hidden)]
+    pub fn own_place(&self) -> Option<&Path> {
+        if self.is_draft() || self.files.contains_key(LESSON_FILE) { None } else { self.path() }
     }
 
     /// Writes all files to a new or empty folder.

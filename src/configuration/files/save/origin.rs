@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::conf::builtin;
-use crate::conf::scenario::lesson::LESSON_FILE;
 use crate::files::folder::Folder;
 
 /// The texts of files, by their names.
@@ -34,11 +33,9 @@ pub struct Origin {
 impl Origin {
     /// The origin of a folder that was just opened, and is not a draft.
     pub fn of(folder: &Folder) -> Self {
-        let path = folder.path();
-        let place = if folder.files.contains_key(LESSON_FILE) { None } else { path };
         let may_be_built_in =
-            path.is_none() && folder.originals.is_none() && folder.project.is_none();
-        Self { may_be_built_in, ..Self::saved(place.map(PathBuf::from), folder) }
+            folder.path().is_none() && folder.originals.is_none() && folder.project.is_none();
+        Self { may_be_built_in, ..Self::saved(folder.own_place().map(PathBuf::from), folder) }
     }
 
     /// The origin of a draft that has not stored one. It counts as a new system.

@@ -50,7 +50,9 @@ impl World {
                 self.update_network(&board).await?;
             }
             LiveRequest::SendHttp(board, call) => self.send_http(&board, call)?,
-            LiveRequest::CopyDataTo(folder) => self.copy_data_to(Data::at(folder)).await?,
+            LiveRequest::CopyDataTo { folder, archives_old } => {
+                self.copy_data_to(Data::at(folder), archives_old).await?;
+            }
             LiveRequest::ChangeWithState(system, change) => {
                 change_with_state(self, system, |world| world.exchange_state(&change)).await?;
             }
@@ -77,7 +79,7 @@ impl World {
 
     /// Goes on with a copy of the state in another data folder. After an error, the world goes on
     /// in the old one.
-    async fn copy_data_to(&mut self, data: Data) -> Result<(), String> {
+    async fn copy_data_to(&mut self, data: Data, archives_old: bool) -> Result<(), String> {
         if data.folder() == self.data.folder() {
             return Ok(());
         }
@@ -90,6 +92,9 @@ impl World {
         let copy = |world: &mut Self| {
             if world.data.state().exists() {
                 data.copy_state_from(&world.data.state(), world.local_time()).map_err(failed)?;
+            }
+            if archives_old {
+                world.data.archive_state(world.local_time()).map_err(failed)?;
             }
             world.archived_states = data.archived_states();
             world.last_states.go_on_in(&data);

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 use twinboard_configuration::conf::paths::name;
 use twinboard_configuration::conf::{Engine, EngineOverride, builtin};
+use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place::forget;
@@ -17,8 +18,8 @@ use super::last_work::LastWork;
 use super::owner::{Owner, Record};
 use super::saved_files::SavedFiles;
 use super::{DataRoot, unassigned};
-use crate::cli::recent;
-use crate::gui::{Choice, DataKeeper, FoundDraft, Mode};
+use crate::cli::{open, recent};
+use crate::gui::{Choice, DataKeeper, FoundDraft, Mode, NewData};
 
 #[derive(Debug)]
 pub(in crate::cli) struct Keeper {
@@ -97,10 +98,8 @@ impl Keeper {
             tracing::warn!(%error, "the saved system has not got the settings of its windows");
         }
         // Each start of a new system makes a data folder, which goes unless it has more to keep.
-        let is_of_new_system =
-            name(first.folder()).starts_with(builtin::EMPTY) && Record::read(first).is_none();
         let has_only_copy = first.has_state() && !(is_saved_elsewhere && present.has_state());
-        if is_of_new_system
+        if is_of_new_system(first)
             && !has_only_copy
             && first.drafts().is_empty()
             && first.archived_states().is_empty()
@@ -108,6 +107,10 @@ impl Keeper {
             forget(first.folder());
         }
     }
+}
+
+fn is_of_new_system(data: &Data) -> bool {
+    name(data.folder()).starts_with(builtin::EMPTY) && Record::read(data).is_none()
 }
 
 impl DataKeeper for Keeper {
@@ -161,12 +164,14 @@ impl DataKeeper for Keeper {
         options
     }
 
-    fn saved_as(&self, folder: &Path) -> Result<PathBuf, String> {
+    fn saved_as(&self, folder: &Path) -> Result<NewData, String> {
         recent::add(&self.root.path, folder);
         let owner = Owner::at(folder);
         let data = self.root.data_of(&owner);
         let mut present = self.present.lock();
-        if data.folder() != present.folder() {
+        let is_other_folder = data.folder() != present.folder();
+        let leaves_original = is_other_folder && !is_of_new_system(&present);
+        if is_other_folder {
             // What is there belongs to an earlier folder.
             self.root.set_aside(&data, self.now()).map_err(|error| error.to_string())?;
         }
@@ -175,6 +180,17 @@ impl DataKeeper for Keeper {
         }
         self.root.note_work(&data, &self.engines);
         *present = data;
-        Ok(present.folder().to_owned())
+        Ok(NewData { folder: present.folder().to_owned(), leaves_original })
+    }
+
+    fn runs_elsewhere(&self, scenario: &str) -> bool {
+        // The start of a system that cannot be read says why.
+        let Ok(folder) = open::folder(scenario, &Choices::default()) else { return false };
+        let of_owner = || Some(self.root.data_of(&Owner::of(&folder)?));
+        let Some(data) = self.root.data_around_draft(&folder).or_else(of_owner) else {
+            return false;
+        };
+        let runs_here = self.is_live() && data.folder() == self.present.lock().folder();
+        !runs_here && data.is_in_use()
     }
 }

@@ -37,14 +37,14 @@ impl DataRoot {
         json::write(&self.path.join(FILE), &Stored { data, engines });
     }
 
-    /// `None` if it was on the system of `own`, or if nothing of it is left.
+    /// `None` if it was on the system of `own`, if another process runs it, or if nothing of it is left.
     pub(super) fn last_work(&self, own: &Data) -> Option<LastWork> {
         let (data, engines) = match json::read(&self.path.join(FILE)) {
             Some(Stored { data, engines }) => (Data::at(self.path.join(data)), engines),
             // Earlier releases have left only their drafts.
             None => (Data::around(self.drafts().first()?), Vec::new()),
         };
-        if data.folder() == own.folder() {
+        if data.folder() == own.folder() || data.is_in_use() {
             return None;
         }
         let engines = engines.iter().filter_map(|engine| engine.parse().ok()).collect();

@@ -18,6 +18,7 @@ mod unassigned;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use sha2::{Digest, Sha256};
@@ -37,6 +38,9 @@ use crate::compat;
 
 /// A data folder has at most so many characters of its system's name, so that the hash fits.
 const MAX_NAME: usize = 40;
+/// How long a start waits for its data folder. A killed process holds the lock until the operating
+/// system has freed its memory.
+pub(super) const KILLED_PROCESS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The folder with the data folders of all systems.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! Opens a small window before a system starts: to ask what the user's config files leave unclear,
-//! such as the broker to which a bridge leads, or to say why the system cannot start. Each function
-//! blocks until its window closes.
+//! such as the broker to which a bridge leads, to let the user correct them, or to say why the
+//! system cannot start. Each function blocks until its window closes.
 
 use std::sync::{Arc, OnceLock};
 
@@ -19,7 +19,7 @@ use crate::gui::widgets::button::Button;
 /// If there is no display, or this process had windows before.
 pub fn show_error(text: &str) -> Result<(), DisplayError> {
     let text = text.to_owned();
-    show(move |ui| {
+    show(small_window(), move |ui| {
         ui.heading("Twinboard cannot start");
         ScrollArea::vertical().max_height(320.0).show(ui, |ui| ui.label(&text));
         Button::primary("Close").clicked(ui)
@@ -49,7 +49,7 @@ pub(crate) fn ask(
 fn show_question(mut question: Question) -> Result<Option<Choices>, DisplayError> {
     let answered = Arc::new(OnceLock::new());
     let result = Arc::clone(&answered);
-    show(move |ui| {
+    show(small_window(), move |ui| {
         ui.heading(question.title());
         question.show(ui);
         question.is_answered && result.set(question.answers.clone()).is_ok()
@@ -57,13 +57,32 @@ fn show_question(mut question: Question) -> Result<Option<Choices>, DisplayError
     Ok(answered.get().cloned())
 }
 
-/// Shows a small window until `content` returns true, or the user closes it.
-fn show(mut content: impl FnMut(&mut Ui) -> bool + 'static) -> Result<(), DisplayError> {
+/// Lets the user correct the system with this name. Returns whether its files are saved, and can start.
+#[cfg(feature = "live")]
+pub(crate) fn correct(
+    name: &str,
+    mut correction: crate::gui::Correction,
+) -> Result<bool, DisplayError> {
+    let saved = Arc::new(OnceLock::new());
+    let result = Arc::clone(&saved);
+    let window =
+        small_window().with_title(format!("Twinboard - {name}")).with_inner_size([880.0, 620.0]);
+    show(window, move |ui| correction.show(ui) && result.set(()).is_ok())?;
+    Ok(saved.get().is_some())
+}
+
+fn small_window() -> ViewportBuilder {
+    ViewportBuilder::default().with_title("Twinboard").with_inner_size([640.0, 420.0])
+}
+
+/// Shows a window until `content` returns true, or the user closes it.
+fn show(
+    viewport: ViewportBuilder,
+    mut content: impl FnMut(&mut Ui) -> bool + 'static,
+) -> Result<(), DisplayError> {
     display_available()?;
     let native_options = eframe::NativeOptions {
-        viewport: ViewportBuilder::default()
-            .with_title("Twinboard")
-            .with_inner_size([640.0, 420.0]),
+        viewport,
         renderer: eframe::Renderer::Glow,
         ..eframe::NativeOptions::default()
     };

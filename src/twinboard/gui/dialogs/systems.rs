@@ -84,7 +84,8 @@ fn draft_label(scenarios: &Scenarios, path: &str) -> Option<String> {
     Some(drafts::label_with_edits(&Draft::of(&folder)?, &time))
 }
 
-/// The path of a folder, and how it is opened, if its files have no mistakes.
+/// The path of a folder, and how it is opened. Mistakes in its files are an error, unless the
+/// user can correct them at its start.
 pub(super) fn check(
     scenarios: &Scenarios,
     typed: &str,
@@ -92,7 +93,9 @@ pub(super) fn check(
 ) -> Result<(String, Mode), String> {
     let path = typed_path(typed).display().to_string();
     let folder = (scenarios.read)(&path)?;
-    System::build(&folder.name, folder.open("lab").map_err(|error| error.to_string())?)?;
+    if folder.own_place().is_none() {
+        System::build(&folder.name, folder.open("lab").map_err(|error| error.to_string())?)?;
+    }
     let is_lesson = folder.files.contains_key(LESSON_FILE) && lesson::read(&folder).is_ok();
     Ok((path, if is_lesson { Mode::Lesson } else { mode }))
 }

@@ -23,6 +23,7 @@ use super::Suggestion;
 use super::draft_writer::DraftWriter;
 use super::keeper::DataKeeper;
 use crate::gui::context::outbox::Outbox;
+use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
 /// How many changes can be undone.
@@ -134,7 +135,14 @@ pub(crate) struct Files {
 #[derive(Debug)]
 pub(crate) struct Message {
     pub text: String,
+    pub level: Level,
     pub suggestion: Option<Suggestion>,
+}
+
+impl Message {
+    pub(super) fn new(text: String) -> Self {
+        Self { text, level: Level::Good, suggestion: None }
+    }
 }
 
 /// A step through the history of changes.
@@ -248,6 +256,11 @@ impl Files {
     /// In words, when it cannot run.
     pub(crate) fn system(&self) -> Result<Arc<System>, String> {
         self.source.system().map(Arc::new)
+    }
+
+    /// Why the edited texts cannot run. Those that run already need no check.
+    pub(super) fn mistakes(&self) -> Option<String> {
+        if self.is_edited() { self.system().err() } else { None }
     }
 
     /// A link that opens the system that runs, in simulated time.
@@ -483,7 +496,7 @@ impl Files {
             Operation::Redo => "Done again: ",
         };
         let text = format!("{title}{what}.{effects}");
-        self.message = Some(Message { text, suggestion: None });
+        self.message = Some(Message::new(text));
         self.tell_world(system, state, outbox);
     }
 

@@ -32,15 +32,25 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
     /// Notes that the Lab has written these files into the system's folder.
     fn saved(&self, files: &Folder);
 
-    /// Makes room for the data of a system that was just saved in a new folder. Returns its data
-    /// folder.
-    fn saved_as(&self, folder: &Path) -> Result<PathBuf, String>;
+    /// Makes room for the data of a system that was just saved in a new folder.
+    fn saved_as(&self, folder: &Path) -> Result<NewData, String>;
+
+    /// Whether another process runs the system with this name or path in real time.
+    fn runs_elsewhere(&self, scenario: &str) -> bool;
 
     /// Notes the engine that the user has chosen together with the next system, if any.
     fn choose_engine(&self, engine: Option<Engine>);
 
     /// The options that a later start needs to find the present data.
     fn options(&self) -> Vec<String>;
+}
+
+/// Where a system's data is after *Save as*.
+#[derive(Debug)]
+pub(crate) struct NewData {
+    pub folder: PathBuf,
+    /// Whether the old data folder stays that of a system which can start again.
+    pub leaves_original: bool,
 }
 
 /// The draft that a start has found for its system.

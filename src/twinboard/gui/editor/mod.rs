@@ -14,6 +14,8 @@
 mod board;
 mod bridge;
 mod check;
+#[cfg(feature = "live")]
+pub(crate) mod correction;
 mod details;
 mod draft_writer;
 mod effects;

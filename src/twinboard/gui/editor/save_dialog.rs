@@ -30,7 +30,7 @@ pub(crate) struct Dialog {
     pub security: Security,
     /// Whether passwords and TLS can be chosen: only for brokers that do not exist on real machines yet.
     can_secure: bool,
-    /// Whether the questions about the real machines are shown.
+    /// Whether the questions about the real machines are shown. Only then do their answers count.
     pub(super) is_about_machines: bool,
     /// What a check finds in the files of the machines.
     pub(super) findings: Vec<Checked>,
@@ -45,10 +45,9 @@ impl Dialog {
     pub(crate) fn new(folder: &Folder, asks_for_path: bool) -> Self {
         let mut security = folder.home.security.clone();
         let can_secure = folder.has_new_brokers();
-        // Passwords are preselected only for a system that has neither a folder nor files for
-        // machines yet. An existing one gets nothing that the user has not asked for.
-        security.has_passwords |=
-            can_secure && folder.path().is_none() && folder.machine_files().is_empty();
+        // Passwords are preselected only for the first files for machines. Machines that may run
+        // already get nothing that the user has not asked for.
+        security.has_passwords |= can_secure && folder.machine_files().is_empty();
         let path = asks_for_path.then(|| format!("my-{}", folder.name));
         let mut dialog = Self {
             path,
@@ -66,8 +65,10 @@ impl Dialog {
         dialog
     }
 
-    /// Suggests the addresses that these boards had before.
-    pub(crate) fn use_addresses(&mut self, known: &[(String, String, String)], folder: &Folder) {
+    /// Suggests the addresses and the security of the `saved` system.
+    pub(crate) fn use_answers_of(&mut self, saved: &Folder, folder: &Folder) {
+        self.security = saved.home.security.clone();
+        let known = saved.machines();
         for (board, _, address) in &mut self.machines {
             if let Some((.., old)) = known.iter().find(|(name, ..)| name == board) {
                 address.clone_from(old);
@@ -76,7 +77,7 @@ impl Dialog {
         self.check(folder);
     }
 
-    /// The folder with what the user has chosen.
+    /// The folder with what the user has chosen for the real machines.
     pub(crate) fn apply(&mut self, folder: &Folder) -> Result<Folder, String> {
         let mut folder = folder.clone();
         folder.files.extend(self.fixed.clone());
@@ -142,7 +143,10 @@ impl Dialog {
                     "For real machines: addresses, passwords and TLS",
                     self.is_about_machines,
                 );
-                self.is_about_machines ^= more.icon(Icon::Server).clicked(ui);
+                if more.icon(Icon::Server).clicked(ui) {
+                    self.is_about_machines ^= true;
+                    self.error = None;
+                }
             }
             if !self.is_about_machines {
                 return;

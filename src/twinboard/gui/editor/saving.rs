@@ -1,8 +1,9 @@
 //! Writes the edited system to the disk. A system with a folder of its own is saved there, and one
 //! that was opened from the user's config files is saved back into them. For any other, a dialog
-//! asks for a new folder. A folder also gets files for the real machines.
+//! asks for a new folder. If the user has chosen real machines, the folder also gets their files.
 //!
-//! If another program has changed a file meanwhile, the user is asked before it is overwritten.
+//! The user is asked before files are saved that cannot start, and before the change of another
+//! program is overwritten.
 
 use std::path::{Path, PathBuf};
 
@@ -18,22 +19,31 @@ use twinboard_execution::world::request::LiveRequest;
 use twinboard_messaging::text::{path_argument, shell_word};
 
 use super::files::{Files, Message};
+use super::keeper::NewData;
 use super::save_dialog::Dialog;
 use crate::gui::context::outbox::Outbox;
+use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
+
+const ORIGINAL_IS_EMPTY: &str = "The original lacks a board of this system, so it will start with \
+    empty brokers; its \"Stored data…\" has a copy.";
 
 /// What was last saved and where, and the dialog or question that is open.
 #[derive(Debug)]
 pub(crate) struct Saving {
     /// The system as it was opened, or last saved.
     saved: Folder,
+    /// While `saved` cannot start: the earlier system, whose files the real machines still have.
+    before_mistakes: Option<Folder>,
     /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
     place: Option<PathBuf>,
     pub(super) dialog: Option<Dialog>,
     /// A save that waits for the user's answer, and the names of the files that another program has changed meanwhile.
     pub(super) conflict: Option<(Transaction, Vec<String>)>,
+    /// Why the files cannot start, while the user is asked whether to save them anyway.
+    mistakes: Option<String>,
 }
 
 /// The entries of the menu.
@@ -51,9 +61,16 @@ impl Saving {
         Self {
             saved: before_draft.unwrap_or_else(|| folder.clone()),
             place: files.origin.place.clone(),
+            before_mistakes: None,
             dialog: None,
             conflict: None,
+            mistakes: None,
         }
+    }
+
+    /// The last saved system that could start.
+    fn last_working(&self) -> &Folder {
+        self.before_mistakes.as_ref().unwrap_or(&self.saved)
     }
 
     /// Whether the user has changed something since the system was opened or saved.
@@ -90,17 +107,24 @@ impl Saving {
             ));
             return;
         }
+        if action == SaveAction::Save
+            && self.place.is_some()
+            && let Some(why) = files.mistakes()
+        {
+            self.mistakes = Some(why);
+            return;
+        }
         let folder = &mut files.source.folder;
         // A new board needs an address if the others have one.
         let lacks_address = || {
             let boards = folder.machines().len();
             let only_some_have_one = (1..boards).contains(&folder.machine_confs().len());
-            only_some_have_one && boards > self.saved.machines().len()
+            only_some_have_one && boards > self.last_working().machines().len()
         };
         // An undo can take all addresses away, and saving would then remove the files of all machines.
         let has_lost_addresses = !folder.machines().is_empty()
             && !folder.has_machine_confs()
-            && self.saved.has_machine_confs();
+            && self.last_working().has_machine_confs();
         let needs_no_dialog = action == SaveAction::Save
             && !has_lost_addresses
             && !lacks_address()
@@ -111,7 +135,7 @@ impl Saving {
         let mut dialog = Dialog::new(folder, action == SaveAction::SaveAs || self.place.is_none());
         dialog.is_about_machines |= action == SaveAction::Machines || has_lost_addresses;
         if has_lost_addresses {
-            dialog.use_addresses(&self.saved.machines(), folder);
+            dialog.use_answers_of(self.last_working(), folder);
         }
         self.dialog = Some(dialog);
     }
@@ -126,16 +150,13 @@ impl Saving {
 
     /// What changes in the system's own folder, with the files for the machines.
     fn changes_in_folder(&self, place: &Path, edited: &Folder) -> Transaction {
-        let all = |folder: &Folder| {
-            contents(folder.machine_files().into_iter().chain(folder.own_files()).collect())
+        let all = |own: &Folder, of_machines: &Folder| {
+            contents(of_machines.machine_files().into_iter().chain(own.own_files()).collect())
         };
-        let mut old = all(&self.saved);
-        let new = all(edited);
-        // A file that is missing on the disk counts as new. While the scenario has a mistake,
-        // its machines are not known, so no file is removed.
-        old.retain(|path, _| {
-            place.join(path).exists() && (new.contains_key(path) || !edited.machines().is_empty())
-        });
+        let mut old = all(&self.saved, self.last_working());
+        let new = all(edited, edited);
+        // A file that is missing on the disk counts as new.
+        old.retain(|path, _| place.join(path).exists());
         let mut may_differ = old == new;
         // The README of an older release differs from today's, but that is no conflict.
         if let Some(text) = old.get_mut(Path::new(README))
@@ -172,6 +193,15 @@ impl Saving {
             old: self.saved.changed_originals()?,
             new: edited.changed_originals()?,
         })
+    }
+
+    /// Saves files that cannot start. Those for the real machines stay as they are, so that they
+    /// still work.
+    fn write_despite_mistakes(&mut self, files: &mut Files) {
+        let Some(folder) = self.place.clone() else { return };
+        let old = contents(self.saved.own_files());
+        let new = contents(files.source.folder.own_files());
+        self.write_or_ask(Transaction { folder, old, new }, files);
     }
 
     fn write_or_ask(&mut self, changes: Transaction, files: &mut Files) {
@@ -226,15 +256,37 @@ impl Saving {
 
     /// Notes that the present files are saved, and says so with `message`.
     fn done(&mut self, message: String, files: &mut Files) {
-        self.saved = files.source.folder.clone();
-        files.message = Some(Message { text: message, suggestion: None });
+        let earlier = std::mem::replace(&mut self.saved, files.source.folder.clone());
+        let mut message = Message::new(message);
+        if files.mistakes().is_some() {
+            self.before_mistakes.get_or_insert(earlier);
+            message.level = Level::Warn;
+            message.text += " These files cannot start.";
+        } else {
+            self.before_mistakes = None;
+        }
+        files.message = Some(message);
         files.origin = Origin::saved(self.place.clone(), &self.saved);
         files.remove_draft();
     }
 
     /// Shows the dialog or the question while it is open.
     pub(crate) fn show(&mut self, ui: &Ui, files: &mut Files, outbox: &Outbox) {
-        if let Some((changes, conflicts)) = self.conflict.take() {
+        if let Some(mistakes) = self.mistakes.take() {
+            let modal = dialog::show(ui, "Save files that cannot start?", dialog::SMALL, |ui| {
+                let text = "If you save them, you must correct this before the next start:";
+                ui.add(Label::new(text).wrap());
+                dialog::scrolled(ui, 1.0, |ui| dialog::error(ui, &mistakes));
+                let buttons = [Button::primary("Keep editing"), Button::new("Save anyway")];
+                ui.horizontal(|ui| buttons.map(|button| button.clicked(ui))).inner
+            });
+            let [cancels, saves] = modal.inner;
+            if saves {
+                self.write_despite_mistakes(files);
+            } else if !cancels && !modal.is_closed {
+                self.mistakes = Some(mistakes);
+            }
+        } else if let Some((changes, conflicts)) = self.conflict.take() {
             let modal = dialog::show(ui, "Overwrite these changes?", dialog::SMALL, |ui| {
                 ui.add(Label::new(conflict_text(&conflicts)).wrap());
                 let buttons = [
@@ -275,19 +327,15 @@ impl Saving {
         outbox: &Outbox,
     ) -> Result<(), String> {
         files.system()?;
-        let chosen = dialog.apply(&files.source.folder)?;
+        let edited = &files.source.folder;
+        let chosen = if dialog.is_about_machines { dialog.apply(edited)? } else { edited.clone() };
         let path = dialog.path.as_deref().map(typed_path);
         if let Some(path) = &path {
             (files.source.disk.save_as)(&chosen.with_machine_files(), path)?;
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            let title = if dialog.is_about_machines {
-                "Added the settings for the real machines"
-            } else {
-                "Prepared the files for saving"
-            };
-            files.change(title, outbox, |folder| {
+            files.change("Added the settings for the real machines", outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;
@@ -302,8 +350,9 @@ impl Saving {
                 };
                 let is_for_machines =
                     dialog.is_about_machines && files.source.folder.has_machine_confs();
+                let has_added_board = self.has_added_board(&files.source.folder);
                 self.done(if is_for_machines { with_readme(&message) } else { message }, files);
-                Self::take_data_along(&path, files, outbox);
+                Self::take_data_along(&path, has_added_board, files, outbox);
             }
             (None, Some(changes)) => self.write_or_ask(changes, files),
             (None, None) => {}
@@ -320,15 +369,26 @@ impl Saving {
         words.join(" ")
     }
 
-    /// Lets the draft and the brokers go on in the data folder of the system's new `place`.
-    fn take_data_along(place: &Path, files: &mut Files, outbox: &Outbox) {
+    fn has_added_board(&self, edited: &Folder) -> bool {
+        let saved = self.last_working().boards();
+        edited.boards().iter().any(|board| saved.iter().all(|old| old.name != board.name))
+    }
+
+    /// Lets the draft and the brokers go on in the data folder of the system's new `place`. An added
+    /// board may have left messages and sessions at any broker, so the original cannot keep that data.
+    fn take_data_along(place: &Path, has_added_board: bool, files: &mut Files, outbox: &Outbox) {
         let Some(keeper) = &files.keeper else { return };
         match keeper.saved_as(place) {
-            Ok(folder) => {
+            Ok(NewData { folder, leaves_original }) => {
                 keeper.saved(&files.source.folder);
                 files.source.draft = Some(keeper.new_draft());
-                if keeper.is_live() {
-                    outbox.send(LiveRequest::CopyDataTo(folder));
+                if !keeper.is_live() {
+                    return;
+                }
+                let archives_old = leaves_original && has_added_board;
+                outbox.send(LiveRequest::CopyDataTo { folder, archives_old });
+                if archives_old && let Some(message) = &mut files.message {
+                    message.text = format!("{ORIGINAL_IS_EMPTY} {}", message.text);
                 }
             }
             Err(why) => {

@@ -84,8 +84,8 @@ impl Builder {
         self.saving.begin(SaveAction::Save, &mut self.files);
     }
 
-    /// Saves with *Save as…* in `path`, or without one with *Real machines…*. `answer` fills in the
-    /// dialog.
+    /// Saves for real machines: with *Save as…* in `path`, or without one with *Real machines…*.
+    /// `answer` fills in the dialog.
     fn save_in_dialog(
         &mut self,
         path: Option<&Path>,
@@ -97,6 +97,7 @@ impl Builder {
         );
         let mut dialog = self.saving.dialog.take().expect("a dialog");
         dialog.path = path.map(|path| path.display().to_string());
+        dialog.is_about_machines = true;
         answer(&mut dialog);
         self.saving.finish(&mut dialog, &mut self.files, &self.outbox).expect("it is saved");
     }

@@ -113,7 +113,7 @@ impl Suggestion {
                 let text = format!(
                     "Published an empty retained message on {topics}, which deletes the old one."
                 );
-                files.message = Some(super::files::Message { text, suggestion: None });
+                files.message = Some(super::files::Message::new(text));
                 Ok(())
             }
             Self::Tile(tile, _) => files.change("Added a tile and its bridge", outbox, |folder| {

@@ -130,7 +130,7 @@ impl Files {
         }
         let data = if self.is_live() { ", with its data" } else { "" };
         let text = format!("{CONTINUED}{data}.{}", self.remarks_on_draft());
-        self.message = Some(Message { text, suggestion: None });
+        self.message = Some(Message::new(text));
         Ok(())
     }
 

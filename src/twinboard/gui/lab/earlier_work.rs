@@ -30,6 +30,8 @@ pub(super) struct EarlierWork {
     /// The draft that has not started.
     draft: Option<Offer>,
     last_work: Option<Offer>,
+    /// Whether the user has declined the data of a folder that has vanished.
+    has_declined_data: bool,
     is_closed: bool,
 }
 
@@ -38,6 +40,13 @@ struct Offer {
     /// The path or the built-in name that opens it.
     scenario: String,
     text: String,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum OfferKind {
+    Draft,
+    Data,
+    LastWork,
 }
 
 impl Offer {
@@ -77,20 +86,40 @@ impl EarlierWork {
         !self.is_closed && self.edits.is_some() && self.draft.is_none() && self.last_work.is_none()
     }
 
+    fn notes<'a>(&self, snapshot: &'a Snapshot) -> Vec<&'a StartNote> {
+        let all = snapshot.lab.live.iter().flat_map(|live| live.start_notes.iter());
+        all.filter(|note| !(self.has_declined_data && offers_data(note))).collect()
+    }
+
+    /// The offer that closing the notice declines.
+    fn first_offer(&self, snapshot: &Snapshot) -> Option<OfferKind> {
+        if self.draft.is_some() {
+            Some(OfferKind::Draft)
+        } else if self.notes(snapshot).into_iter().any(offers_data) {
+            Some(OfferKind::Data)
+        } else if self.last_work.is_some() {
+            Some(OfferKind::LastWork)
+        } else {
+            None
+        }
+    }
+
     /// Adds the notes and the offers to an `urgent` notice, which would otherwise hide them until
     /// they end. Without one, they are a notice of their own.
     pub(super) fn notice(&self, urgent: Option<Notice>, snapshot: &Snapshot) -> Option<Notice> {
-        let notes = snapshot.lab.live.as_ref().map_or(&[][..], |live| &live.start_notes);
+        let notes = self.notes(snapshot);
         let has_offer = self.draft.is_some() || self.last_work.is_some();
         if self.is_closed || (self.edits.is_none() && !has_offer && notes.is_empty()) {
             return urgent;
         }
         let is_alone = urgent.is_none();
         let mut notice = urgent.unwrap_or_else(|| {
-            let (title, close) = if has_offer {
-                ("Continue your work?", "Not now. You can open it later with \"Open\"")
-            } else {
-                ("", "Close the note about this start")
+            let title = if has_offer { "Continue your work?" } else { "" };
+            let close = match self.first_offer(snapshot) {
+                Some(OfferKind::Draft) => "Not now. The unsaved work stays under \"Open\"",
+                Some(OfferKind::Data) => "Not now. That data stays under \"Stored data…\"",
+                Some(OfferKind::LastWork) => "Not now. You can open it later with \"Open\"",
+                None => "Close the note about this start",
             };
             Notice::new(Level::Normal, "").titled(title).closable(close, Action::CloseEarlierWork)
         });
@@ -125,6 +154,10 @@ impl EarlierWork {
         notice.buttons.splice(0..0, buttons);
         Some(Notice { text: notice.text.trim_start().to_owned(), ..notice })
     }
+}
+
+fn offers_data(note: &StartNote) -> bool {
+    matches!(note, StartNote::MayHaveMoved(_))
 }
 
 fn sentence(note: &StartNote) -> String {
@@ -189,14 +222,24 @@ impl Lab {
         }
     }
 
-    /// Declines all that the notice offers.
-    pub(super) fn decline_earlier_work(&mut self) {
-        self.begin_work();
-        if self.earlier_work.draft.take().is_some() {
-            self.editor.decline_found_draft();
+    /// Declines the first offer of the notice, which stays while it has others.
+    pub(super) fn decline_earlier_work(&mut self, snapshot: &Snapshot) {
+        match self.earlier_work.first_offer(snapshot) {
+            Some(OfferKind::Draft) => {
+                self.earlier_work.draft = None;
+                self.editor.decline_found_draft();
+            }
+            Some(OfferKind::Data) => {
+                self.earlier_work.has_declined_data = true;
+                if let Some(keeper) = self.editor.data_keeper() {
+                    keeper.end_offer_of_data();
+                }
+            }
+            Some(OfferKind::LastWork) => self.earlier_work.last_work = None,
+            None => {}
         }
-        if let Some(keeper) = self.editor.data_keeper() {
-            keeper.end_offer_of_data();
+        if self.earlier_work.first_offer(snapshot).is_none() {
+            self.begin_work();
         }
     }
 
@@ -214,8 +257,16 @@ impl Lab {
         }
     }
 
-    /// Continues a draft of this system that was chosen under *Open*. Returns any other choice.
+    /// Continues a draft of this system that was chosen under *Open*, and refuses a system that
+    /// another process runs. Returns any other choice.
     pub(super) fn open_here(&mut self, choice: Choice, frame: FrameContext<'_>) -> Option<Choice> {
+        if choice.mode == Mode::Real
+            && self.editor.data_keeper().is_some_and(|it| it.runs_elsewhere(&choice.scenario))
+        {
+            let text = "Another Twinboard has that system open. Use its window, or close it first.";
+            self.line.failure = Some(text.to_owned());
+            return None;
+        }
         let mode = if frame.cx.run_status.is_some() { Mode::Simulated } else { Mode::Real };
         if choice.mode != mode || !self.is_own_draft(&choice.scenario) {
             return Some(choice);

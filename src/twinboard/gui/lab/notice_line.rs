@@ -84,6 +84,7 @@ struct Confirmation {
     /// An explanation has a title.
     title: Option<String>,
     text: String,
+    level: Level,
     suggestion: Option<Suggestion>,
     /// When it was shown first, and until when it stays, in the time of egui.
     since: f64,
@@ -95,7 +96,7 @@ struct Confirmation {
 impl Confirmation {
     fn notice(&self) -> Notice {
         let Self { title, text, suggestion, .. } = self;
-        let level = if title.is_some() { Level::Normal } else { Level::Good };
+        let level = if title.is_some() { Level::Normal } else { self.level };
         let mut notice =
             Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
         if let Some(suggestion) = suggestion {
@@ -151,6 +152,7 @@ impl Line {
         self.confirmation = Some(Confirmation {
             title: None,
             text: text.into(),
+            level: Level::Good,
             suggestion: None,
             since,
             until,
@@ -310,6 +312,7 @@ impl Lab {
             self.line.confirm(ui, message.text);
             self.line.earlier_suggestion = None;
             if let Some(confirmation) = &mut self.line.confirmation {
+                confirmation.level = message.level;
                 confirmation.suggestion = message.suggestion;
             }
         }
@@ -531,7 +534,7 @@ impl Lab {
             Action::Help => self.shows_help = true,
             Action::ContinueDraft => self.continue_draft(frame),
             Action::UseData(data) => self.use_data(data, frame),
-            Action::CloseEarlierWork => self.decline_earlier_work(),
+            Action::CloseEarlierWork => self.decline_earlier_work(cx),
             Action::OpenLastWork => self.open_last_work(frame),
             Action::ToggleWindows => outbox.request(AppRequest::ToggleWindows),
             Action::Close(hint) => self.hints.close(hint),

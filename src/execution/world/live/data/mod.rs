@@ -26,7 +26,7 @@ pub mod last_use;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{Duration, Instant, SystemTime};
 
 use thiserror::Error;
 use time::OffsetDateTime;
@@ -36,6 +36,9 @@ use twinboard_configuration::files::folder::{DRAFT, draft_time};
 use twinboard_configuration::system::name::HostName;
 use twinboard_messaging::os::fsync;
 use twinboard_messaging::text::visible;
+
+const LOCK_FILE: &str = "in-use";
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A folder could not be used.
 #[derive(Debug, Error)]
@@ -109,7 +112,7 @@ impl Data {
     pub fn lock(&self) -> Result<FolderLock, DataError> {
         let folder = &self.folder;
         fs::create_dir_all(folder).map_err(error("cannot make the folder", folder))?;
-        let path = folder.join("in-use");
+        let path = folder.join(LOCK_FILE);
         let cannot = || error("cannot store data in", folder);
         let mut options = File::options();
         options.create(true).truncate(false).read(true).write(true);
@@ -130,6 +133,24 @@ impl Data {
             .and_then(|()| file.write_all(std::process::id().to_string().as_bytes()))
             .map_err(cannot())?;
         Ok(FolderLock { file })
+    }
+
+    /// As [`Self::lock`], but it gives another process this long to release the folder.
+    #[doc(hidden)]
+    pub fn lock_within(&self, timeout: Duration) -> Result<FolderLock, DataError> {
+        let deadline = Instant::now() + timeout;
+        while self.is_in_use() && Instant::now() < deadline {
+            std::thread::sleep(LOCK_POLL_INTERVAL);
+        }
+        self.lock()
+    }
+
+    /// Whether a process has locked the folder.
+    #[doc(hidden)]
+    pub fn is_in_use(&self) -> bool {
+        let Ok(file) = File::open(self.folder.join(LOCK_FILE)) else { return false };
+        let probe = file.try_lock_shared().map(|()| FolderLock { file });
+        matches!(probe, Err(TryLockError::WouldBlock))
     }
 
     /// The folder of this scenario.
@@ -436,6 +457,20 @@ mod tests {
         let data = Data::new(Some(&file), "dual-board").expect("a root is given");
         let error = data.lock().expect_err("no folder can be there").to_string();
         assert!(error.contains("a file") && error.contains("--data DIR"), "{error}");
+    }
+
+    #[test]
+    fn a_start_waits_for_a_process_that_is_ending() {
+        let root = tempfile::tempdir().expect("a folder");
+        let data = Data::named(root.path(), "dual-board");
+        let old = data.lock().expect("it is free");
+        std::thread::scope(|scope| {
+            let patient = scope.spawn(|| data.lock_within(Duration::from_mins(1)));
+            data.lock_within(LOCK_POLL_INTERVAL * 5).expect_err("it is still taken");
+            drop(old);
+            patient.join().expect("no panic").expect("it was released");
+        });
+        assert!(!data.is_in_use());
     }
 
     #[test]

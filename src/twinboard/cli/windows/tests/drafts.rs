@@ -197,3 +197,64 @@ fn drafts_with_the_same_edit_are_one_row_under_open() {
     let rows = app.names().into_iter().filter(|name| name.starts_with("Discard Unsaved"));
     assert_eq!(rows.count(), 2, "{:?}", app.names());
 }
+
+#[test]
+fn open_lists_the_older_drafts_on_request() {
+    let mut user = play(&[start(BUILT_IN)]);
+    for seconds in 6..=10 {
+        user.apply_text("restart_timeout 1 5", &format!("restart_timeout 1 {seconds}"));
+        user.take(&Reset);
+    }
+    user.list_systems();
+    let rows = |user: &mut User| {
+        user.lab().app.names().iter().filter(|name| name.starts_with("Discard Unsaved")).count()
+    };
+    assert_eq!(rows(&mut user), 4);
+    user.press(&["Show older unsaved work (1)"]);
+    assert_eq!(rows(&mut user), 5);
+}
+
+/// A plain start that offers a draft of the dual board, and the last work.
+fn with_two_offers() -> User {
+    let mut user =
+        play(&[start(BUILT_IN), EditRule, Quit, FRESH, Quit, New(LAB), start(LAB), Quit]);
+    user.start(PLAIN);
+    assert_eq!(offers(&mut user), [true, true]);
+    user
+}
+
+fn offers(user: &mut User) -> [bool; 2] {
+    ["Continue the unsaved work", "Continue there"].map(|button| user.lab().app.shows(button))
+}
+
+#[test]
+fn each_offer_is_declined_by_itself() {
+    let mut user = with_two_offers();
+    for expected in [[false, true], [false, false]] {
+        user.press(&["Not now*"]);
+        assert_eq!(offers(&mut user), expected);
+        user.take(&Quit);
+        user.start(PLAIN);
+        assert_eq!(offers(&mut user), expected, "at the next start");
+    }
+}
+
+#[test]
+fn an_offer_stays_away_after_a_confirmation() {
+    let mut user = with_two_offers();
+    user.press(&["Menu", "Copy link", "Close the confirmation"]);
+    assert_eq!(offers(&mut user), [false, false]);
+}
+
+#[test]
+fn a_second_instance_neither_offers_nor_opens_the_system_of_the_first() {
+    let mut user = play(&[New(LAB)]);
+    let first = user.open_lab([user.path(LAB)]);
+    user.start(PLAIN);
+    assert!(!user.lab().app.shows("Continue there"));
+    user.take(&Step::Open(LAB));
+    user.lab().app.expect(&["Another Twinboard has that system open"]);
+    first.close();
+    user.take(&Step::Open(LAB));
+    assert!(user.lab().app.shows("lab"));
+}

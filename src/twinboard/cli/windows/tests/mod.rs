@@ -14,6 +14,7 @@ mod examples;
 mod model;
 mod paths;
 mod released;
+mod saving;
 mod user;
 
 use twinboard_messaging::random::Random;

@@ -302,6 +302,9 @@ impl Model {
             Step::SaveAs(place) => {
                 let lab = self.lab.as_mut().expect("the Lab is open");
                 let old = self.systems[lab.place].clone();
+                if old.saved.added.is_empty() && !lab.design.added.is_empty() {
+                    self.systems.entry(lab.place).or_default().data.clear();
+                }
                 let new = System { saved: lab.design.clone(), drafts: Vec::new(), ..old };
                 self.systems.insert(place, new);
                 lab.place = place;

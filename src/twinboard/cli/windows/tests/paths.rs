@@ -44,7 +44,7 @@ fn a_moved_folder_keeps_its_states_and_its_draft_and_a_new_one_in_its_place_has_
 
 #[test]
 fn the_data_of_a_folder_that_was_copied_and_deleted_is_offered_until_that_is_answered() {
-    for (answer, failed) in [("Use its data", "2"), ("Close the note about this start", "5")] {
+    for (answer, failed) in [("Use its data", "2"), ("Not now. That data*", "5")] {
         let edit = [New(LAB), start(LAB), click("2"), EditRule, Quit];
         let moved = [Copy { from: LAB, to: MINE }, Delete(LAB), start(MINE), click("5"), Quit];
         let mut user = play(&[&edit[..], &moved, &[start(MINE)]].concat());

@@ -1,0 +1,88 @@
+//! Tests that saving writes nothing that the user has not asked for, and leaves nothing behind in
+//! the original system.
+
+use std::fs;
+
+use twinboard_configuration::files::folder::Folder;
+
+use super::examples::{LAB, MINE, click, start};
+use super::model::BUILT_IN;
+use super::model::Step::{AddBoard, EditRule, New, Quit, Save, SaveAs, TypeMistake, Undo};
+use super::play;
+use super::user::User;
+
+fn read(user: &User, place: &str, file: &str) -> String {
+    fs::read_to_string(user.path(place).join(file)).expect(file)
+}
+
+#[test]
+fn files_that_cannot_start_are_saved_only_after_a_question_and_reach_no_machine() {
+    let mut user = play(&[New(LAB), start(LAB)]);
+    user.press(&["Menu", "Real machines…", "Save"]);
+    let texts = |user: &User| {
+        ["board2.conf", "machines/board2/mosquitto.conf"].map(|file| read(user, LAB, file))
+    };
+    let before = texts(&user);
+    user.take_all(&[TypeMistake, Save]);
+    user.lab().app.expect(&["Save files that cannot start?"]);
+    user.press(&["Keep editing"]);
+    assert_eq!(texts(&user), before);
+
+    user.take(&Save);
+    user.press(&["Save anyway"]);
+    user.lab().app.expect(&["These files cannot start"]);
+    assert_eq!(texts(&user), [format!("{}listner 1\n", before[0]), before[1].clone()]);
+    user.take_all(&[Undo, Save]);
+    assert_eq!(texts(&user), before);
+}
+
+#[test]
+fn an_edit_that_was_saved_with_a_mistake_reaches_its_machine_after_the_correction() {
+    let mut user = play(&[New(LAB), start(LAB)]);
+    user.press(&["Menu", "Real machines…", "Save"]);
+    user.take_all(&[EditRule, TypeMistake, Save]);
+    user.press(&["Save anyway"]);
+    user.take(&Undo);
+    user.press(&["Menu", "Save"]);
+    assert!(read(&user, LAB, "machines/board2/mosquitto.conf").contains("card1 in 1"));
+}
+
+#[test]
+fn a_plain_save_as_writes_only_the_files_of_the_system() {
+    let mut user = play(&[start(BUILT_IN), SaveAs(LAB)]);
+    let built_in = Folder::builtin(BUILT_IN).expect("built in").files;
+    for (file, text) in &built_in {
+        assert_eq!(read(&user, LAB, file), *text);
+    }
+    user.take_all(&[EditRule, Save]);
+    assert_eq!(fs::read_dir(user.path(LAB)).expect("a folder").count(), built_in.len());
+}
+
+#[test]
+fn files_for_machines_can_be_added_later_and_then_stay() {
+    let mut user = play(&[start(BUILT_IN), SaveAs(LAB), Quit, start(LAB)]);
+    user.press(&["Menu", "Real machines…", "Save"]);
+    let logins = read(&user, LAB, "machines/logins.txt");
+    user.take_all(&[EditRule, Save, SaveAs(MINE)]);
+    for place in [LAB, MINE] {
+        assert_eq!(read(&user, place, "machines/logins.txt"), logins);
+        assert!(read(&user, place, "machines/board2/mosquitto.conf").contains("card1 in 1"));
+    }
+}
+
+#[test]
+fn after_save_as_the_original_has_nothing_of_an_added_board() {
+    for original in [BUILT_IN, LAB] {
+        for pause in [&[][..], &[Quit, start(original)]] {
+            let edit = [New(LAB), start(original), click("2"), AddBoard, click("sensor7")];
+            let mut user = play(&[&edit[..], pause, &[SaveAs(MINE)]].concat());
+            user.lab().app.expect(&["it will start with empty brokers"]);
+            user.take_all(&[Quit, start(MINE)]);
+            assert_eq!(user.failed_sensors(), "2 sensor7");
+            user.take_all(&[Quit, start(original), AddBoard]);
+            assert_eq!(user.failed_sensors(), "");
+            user.press(&["Menu", "Stored data…", "Restore *"]);
+            assert_eq!(user.failed_sensors(), "2 sensor7");
+        }
+    }
+}
