@@ -2,14 +2,16 @@
 
 usage: public_api.py RELEASE PRESENT
 
-Each of the two folders has the root's Cargo.toml, and for each set of features a folder
-with rustdoc's JSON of all libraries. `.ci/public-api` makes them. Run this in the root of
-the present workspace. The exit status is 1 for findings, and 2 for unreadable input.
+Each of the two folders has the root's Cargo.toml, the answers of `futures.py`, and for each
+set of features a folder with rustdoc's JSON of all libraries and cargo's messages.
+`.ci/public-api` makes them. Run this in the root of the present workspace.
+The exit status is 1 for findings, and 2 for unreadable input.
 """
 
 from __future__ import annotations
 
 import gc
+import json
 import re
 import sys
 import tomllib
@@ -199,7 +201,7 @@ class Api:
         item, source = export.item, export.source
         writer = Writer((item or source).crate, self.name_of)
         if item is None:
-            signature = source.crate.paths[source.inner["id"]][0]
+            signature = source.crate.foreign_path(source.inner["id"])
         elif item.kind in TYPES:
             signature = f"{item.kind} {self.name_of(item)}"
         else:
@@ -297,6 +299,28 @@ class Api:
         return export.place()
 
 
+def discriminants(variants: list[Item]) -> dict[str, int]:
+    numbers = {}
+    number = -1
+    for variant in variants:
+        explicit = variant.inner["discriminant"]
+        number = int(explicit["value"]) if explicit else number + 1
+        numbers[variant.name] = number
+    return numbers
+
+
+def changes_of_order(old: list[Item], new: list[Item]) -> Iterator[str]:
+    """Finds what changes the result of a derived `Ord`, or of a cast with `as`."""
+    before, after = discriminants(old), discriminants(new)
+    kept = [one.name for one in old if one.name in after and not one.is_hidden]
+    if kept != [name for name in after if name in kept]:
+        yield "has its variants in another order"
+    elif all(parts(variant)[0] == "unit" for variant in old):
+        for name in kept:
+            if before[name] != after[name]:
+                yield f"casts {name} to {after[name]}, and no longer to {before[name]}"
+
+
 def changes_of_parts(old: Item, new: Item) -> Iterator[str]:
     """Finds what breaks callers that construct, match or implement the old item."""
     (old_form, old_parts), (new_form, new_parts) = parts(old), parts(new)
@@ -306,6 +330,8 @@ def changes_of_parts(old: Item, new: Item) -> Iterator[str]:
             if is_required(part) and part.name not in required:
                 yield f"has the new required item {part.name}"
         return
+    if old.kind == "enum":
+        yield from changes_of_order(old_parts, new_parts)
     if old.is_non_exhaustive or any(part.is_hidden for part in old_parts):
         return
     if old.kind == "struct" and not all(part.is_public for part in old_parts):
@@ -359,6 +385,16 @@ def feature_breaks(release: Path, present: Path) -> Iterator[str]:
                 yield f"changed: feature {name} no longer turns on {other}"
 
 
+def future_breaks(release: Path, present: Path) -> Iterator[str]:
+    old, new = (
+        json.loads((folder / "futures.json").read_bytes())
+        for folder in (release, present)
+    )
+    for key, is_send in new.items():
+        if old.get(key) and not is_send:
+            yield f"changed: the future of {key} is no longer Send"
+
+
 def compare(release_folder: Path, present_folder: Path) -> list[str]:
     findings = list(feature_breaks(release_folder, present_folder))
     default = Api(release_folder / "default")
@@ -374,7 +410,7 @@ def compare(release_folder: Path, present_folder: Path) -> list[str]:
                 found.append(f"{present.place(key)}: new: {key}")
         note = "" if features == "default" else f" (with {features})"
         findings += sorted(line + note for line in set(found) - set(findings))
-    return findings
+    return findings + list(future_breaks(release_folder, present_folder))
 
 
 def main() -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -43,6 +44,20 @@ def without_blanket_copy(json: Json) -> Json:
     return json
 
 
+def artifacts(file: Path) -> list[Json]:
+    """Reads what cargo has built, from its messages."""
+    messages = map(json.loads, file.read_bytes().splitlines())
+    return [one for one in messages if one["reason"] == "compiler-artifact"]
+
+
+def major_version(package_id: str) -> str:
+    """Gives the part of a version that cargo keeps in an update: 1 of 1.2.3, 0.2 of 0.2.3."""
+    found = re.search(r"[#@]((0\.){0,2}\d+)[^#@]*$", package_id)
+    if found is None:
+        raise Unreadable(f"no version in {package_id}")
+    return found[1]
+
+
 class Crate:
     def __init__(self, file: Path, workspace: Workspace) -> None:
         document = json.loads(file.read_bytes(), object_hook=without_blanket_copy)
@@ -64,6 +79,18 @@ class Crate:
             if item and item["crate_id"] == 0
         }
         self.root = self.items[document["root"]]
+        self.libraries = {
+            int(number): document["external_crates"][str(summary["crate_id"])]["path"]
+            for number, summary in document["paths"].items()
+            if summary["crate_id"] != 0
+        }
+
+    def foreign_path(self, number: int) -> str:
+        """Names a dependency's item. In another major version, it is another item."""
+        path = self.paths[number][0]
+        if path.split("::")[0] in {"core", "alloc", "std"}:
+            return path
+        return f"{path}@{self.workspace.versions[Path(self.libraries[number]).stem]}"
 
     def resolve(self, number: int) -> Item | None:
         """Finds an item in any crate of the workspace. A dependency's item is None."""
@@ -79,6 +106,12 @@ class Workspace:
     def __init__(self, folder: Path) -> None:
         crates = [Crate(file, self) for file in sorted(folder.glob("*.json"))]
         self.crates = {crate.root.name: crate for crate in crates}
+        # A build can have two versions of a crate, so only its file identifies it.
+        self.versions = {
+            Path(file).stem: major_version(artifact["package_id"])
+            for artifact in artifacts(folder / "doc.jsonl")
+            for file in artifact["filenames"]
+        }
         # Ids count only within one file. Other crates know an item by path and kind.
         self.definitions = {
             crate.paths[number]: item
@@ -211,7 +244,7 @@ class Writer:
     def path(self, path: Json) -> str:
         item = self.crate.resolve(path["id"])
         if item is None:
-            return self.crate.paths[path["id"]][0] + self.arguments(path["args"])
+            return self.crate.foreign_path(path["id"]) + self.arguments(path["args"])
         if item.kind == "type_alias":
             return self.expand(item, path["args"])
         self.mentioned.append(item)

@@ -17,6 +17,7 @@ MANIFEST = """
 name = "twinboard"
 edition = "2024"
 [workspace]
+exclude = ["dependencies"]
 [features]
 default = ["live"]
 web = []
@@ -45,23 +46,49 @@ impl Broker {
     pub fn state(&self) -> u8 { 0 }
     pub fn receipt(&self) -> crate::unnamed::Receipt { todo!() }
     pub(crate) fn internal(&self) {}
+    pub async fn stop(self, _: impl AsRef<str>) { let _held = 1; async {}.await }
 }
+pub fn start(_: &Settings) -> impl Future<Output = u8> { async { 2 } }
+pub async fn never_send(_: std::rc::Rc<u8>) {}
+pub enum Level { Low, High(u8) }
+#[non_exhaustive]
+pub enum Code { Fine }
+pub fn encode(_: stable::Thing) {}
+pub use young::Thing;
+"""
+# `inside` is a second version of `stable`, and is in no signature.
+DEPENDENCIES = {
+    "dependencies/stable/Cargo.toml": 'package = { name = "stable", version = "1.2.0" }',
+    "dependencies/stable/src/lib.rs": "pub struct Thing;",
+    "dependencies/inside/Cargo.toml": 'package = { name = "stable", version = "7.0.0" }',
+    "dependencies/inside/src/lib.rs": "pub struct Thing;",
+    "dependencies/young/Cargo.toml": 'package = { name = "young", version = "0.3.0" }',
+    "dependencies/young/src/lib.rs": "pub struct Thing;",
+}
+USES = """
+[dependencies]
+stable = { path = "dependencies/stable" }
+inside = { path = "dependencies/inside", package = "stable" }
+young = { path = "dependencies/young" }
 """
 MODULES = """
 pub mod broker;
 mod inner { pub struct Globbed; }
 mod unnamed { pub struct Receipt { pub number: u8 } }
+struct Private(inside::Thing);
 """
 WORLD = """
 pub struct World;
 impl From<World> for broker::Broker { fn from(_: World) -> Self { todo!() } }
 """
 RELEASE = {
-    "Cargo.toml": MANIFEST + "live = []",
+    **DEPENDENCIES,
+    "Cargo.toml": MANIFEST + "live = []" + USES,
     "src/lib.rs": MODULES + WORLD + "pub fn moved(_: broker::Input) {}",
     "src/broker.rs": BROKER,
 }
 DIVIDED = {
+    **DEPENDENCIES,
     "Cargo.toml": MANIFEST
     + """live = ["lower/live"]
 [dependencies]
@@ -75,14 +102,15 @@ edition = "2024"
 [features]
 default = ["live"]
 live = []
-""",
+"""
+    + USES.replace("dependencies/", "../dependencies/"),
     "lower/src/lib.rs": MODULES
     + "pub mod elsewhere { pub fn moved(_: crate::broker::Input) {} }",
     "lower/src/broker.rs": BROKER.replace("pub(crate)", "#[doc(hidden)] pub"),
     "lower/src/broker/extra.rs": "pub fn below() {}",
 }
 
-# Each change replaces a text in the lower crate, and must cause this finding.
+# Each change replaces a text in the lower crate or a dependency, and must cause this finding.
 BREAKS = [
     ("pub fn removed() {}", "", "missing: twinboard::broker::removed()"),
     ("port: u16", "port: u16, secret: u8", "Settings has the new field secret"),
@@ -105,8 +133,21 @@ BREAKS = [
     ),
     ("struct Globbed;", "struct Globbed; pub struct More;", "lib.rs:3: new: "),
     ("pub const", "pub mod extra; pub const", "broker.rs:12: new: "),
+    ("1.2.0", "2.0.0", "encode() was `fn(stable::Thing@1) -> ()`"),
+    ("0.3.0", "0.4.0", "was `young::Thing@0.3`, and is `young::Thing@0.4`"),
+    ("_held = 1", "_held = std::rc::Rc::new(1)", "stop() is no longer Send"),
+    (
+        "async { 2 }",
+        "let two = std::rc::Rc::new(2); async move { *two }",
+        "start() is no longer Send",
+    ),
+    ("Low, High(u8)", "High(u8), Low", "Level has its variants in another order"),
+    ("{ Fine }", "{ Bad, Fine }", "Code casts Fine to 1"),
 ]
 HARMLESS = [
+    ("1.2.0", "1.3.0"),
+    ("0.3.0", "0.3.1"),
+    ("7.0.0", "8.0.0"),
     (
         "<T: Clone>(seed: T, count: Count) -> Self",
         "<S>(_: S, _: u8) -> Broker where S: Clone",
