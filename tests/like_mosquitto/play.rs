@@ -4,6 +4,9 @@
 //! A step begins only when the one before has had all its effects. A pause cannot tell that on a
 //! busy machine, so the player pings all brokers in rounds. A broker that answers has also handled
 //! the packets that reached it before, so each round moves every open handshake on by one packet.
+//!
+//! Twinboard's broker answers while another of its threads saves the state, and a kill would lose
+//! that save. So a round counts only if it begins with all threads of the brokers asleep.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::AssertUnwindSafe;
@@ -171,6 +174,19 @@ pub fn signal(broker: &Process, option: &str) {
     assert!(sent.expect("kill starts").success(), "the broker has ended by itself");
 }
 
+/// Whether a thread of a broker runs, or waits for a processor or the disk. Only Linux tells that.
+fn is_working(broker: &Process) -> bool {
+    if !cfg!(target_os = "linux") {
+        return false;
+    }
+    let threads = std::fs::read_dir(format!("/proc/{}/task", broker.id())).expect("a process");
+    // A thread that has just ended has no file.
+    let mut states =
+        threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("stat")).ok());
+    states
+        .any(|line| line.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'D'])))
+}
+
 fn watcher(broker: &Process) -> (Client, BTreeMap<String, String>) {
     let mut client = Client::new("watcher", true);
     client.connect(broker.address()).expect("a connection");
@@ -295,16 +311,18 @@ impl Run<'_> {
         let mut quiet_rounds = 0;
         while quiet_rounds < QUIET_ROUNDS {
             std::thread::sleep(PAUSE_BETWEEN_ROUNDS);
+            let mut brokers = self.brokers.iter().zip(&self.is_up);
+            let is_any_working = brokers.any(|(broker, is_up)| *is_up && is_working(broker));
             let received = self.ping_brokers() + self.read_clients();
             messages += received;
             if messages > MAX_MESSAGES {
                 std::panic::resume_unwind(Box::new(Loop));
             }
             let waiting = self.waiting_bridges();
-            if received == 0 && waiting.is_empty() {
-                quiet_rounds += 1;
-            } else {
+            if received > 0 || !waiting.is_empty() {
                 quiet_rounds = 0;
+            } else if !is_any_working {
+                quiet_rounds += 1;
             }
             if started.elapsed() > TIMEOUT {
                 for bridge in waiting {
