@@ -1,8 +1,10 @@
 #!/bin/bash
-# Unpacks a mosquitto 2.1 from Debian's packages into a folder, with its own libraries, and prints its path. The
+# Unpacks a mosquitto 2.1 or 2.0.21 from Debian's packages into a folder, with its own libraries, and prints its path. The
 # installed mosquitto stays as it is.
-#   tests/mosquitto.sh DIR
+#   tests/mosquitto.sh DIR [2.0.21]
 set -euo pipefail
+wanted=${2:-2.1}
+if [ "$wanted" = 2.1 ]; then suite=forky; else suite=trixie; fi
 mkdir -p "$1"
 dir=$(cd "$1" && pwd)
 program=$dir/mosquitto
@@ -11,7 +13,7 @@ if [ ! -x "$program" ]; then
     # The same mirror as the system, but a later Debian.
     mirror=$(apt-get indextargets --format '$(REPO_URI)' | grep -m1 'debian/\?$')
     mkdir -p "$dir/lists/partial" "$dir/archives/partial" "$dir/root"
-    echo "deb $mirror forky main" >"$dir/sources"
+    echo "deb $mirror $suite main" >"$dir/sources"
     # As if nothing were installed, so that all libraries are fetched.
     options=(-q -o "Dir::Etc::sourcelist=$dir/sources" -o Dir::Etc::sourceparts=/dev/null -o APT::Sandbox::User=root
              -o "Dir::State::Lists=$dir/lists" -o "Dir::Cache::archives=$dir/archives" -o Dir::State::status=/dev/null)
@@ -33,7 +35,7 @@ PROGRAM
 fi
 version=$("$program" -h | sed -n '1s/^mosquitto version //p') || true
 case $version in
-2.1*) echo "mosquitto $version" >&2 ;;
-*) echo "this is no mosquitto 2.1: ${version:-it does not start}" >&2 && exit 1 ;;
+"$wanted"*) echo "mosquitto $version" >&2 ;;
+*) echo "this is no mosquitto $wanted: ${version:-it does not start}" >&2 && exit 1 ;;
 esac
 echo "$program"

@@ -354,3 +354,124 @@ fn the_fix_for_the_retain_flag_that_keeps_the_queue_comes_first() {
     let said = answer(&[("compose.yaml", compose), ("mosquitto.conf", conf)], &["check"]);
     assert!(said.contains("fix: if the remote broker is mosquitto, remove `try_private"), "{said}");
 }
+
+/// The expected values are those of mosquitto 2.0.11, 2.0.21 and 2.1.2. They need port 1883, so no test starts them.
+#[test]
+fn a_default_value_above_a_listener_stops_only_mosquitto_2_1() {
+    for (lines, starts_in_2_0) in [
+        ("max_connections -1\nprotocol mqtt\nmax_qos 2\nrequire_certificate false", true),
+        ("use_username_as_clientid false", true),
+        ("protocol mqtt\nmax_connections 0", false),
+        ("max_qos 1", false),
+        ("socket_domain ipv4", false),
+        ("per_listener_settings true\nallow_zero_length_clientid false", false),
+    ] {
+        let conf = ("m.conf", &*format!("{lines}\n{OPEN}"));
+        for (tag, starts) in [("2.0.21", starts_in_2_0), ("2.1", false)] {
+            let compose = compose(tag, &["./m.conf:/mosquitto/config/mosquitto.conf"]);
+            let said = answer(&[conf, ("compose.yml", &compose)], &["check"]);
+            assert_eq!(said.contains("[mistake]"), !starts, "{lines}\n{said}");
+        }
+        assert_eq!(answer(&[conf], &["check"]).contains("error["), !starts_in_2_0, "{lines}");
+    }
+}
+
+#[test]
+fn no_advice_closes_the_port_that_an_early_option_opens() {
+    for lines in [
+        "max_connections 100",
+        "certfile /x/crt\nkeyfile /x/key",
+        "per_listener_settings true\npassword_file /x/users",
+    ] {
+        let conf = format!("{lines}\nlistener 9001\nallow_anonymous true\n");
+        assert_says(
+            &answer(&[("m.conf", &conf)], &["check"]),
+            &["add `listener 1883`"],
+            &["fix: move it"],
+        );
+    }
+}
+
+fn answer_for_bridge(lines: &str, arguments: &[&str]) -> String {
+    answer(&[("b.conf", &format!("connection up\naddress far\n{lines}\n"))], arguments)
+}
+
+#[test]
+fn the_advice_for_one_direction_names_the_wide_rule() {
+    for (rules, place) in [
+        ("topic a in 1\ntopic b/set in 1\ntopic b/# out 1", "b.conf:5 overlaps line 4)"),
+        ("topic # in 1\ntopic b out 1", "b.conf:3 overlaps line 4)"),
+        ("topic a in 1\ntopic b both 1", "b.conf:4)"),
+    ] {
+        assert_says(&answer_for_bridge(rules, &["check"]), &[place], &[]);
+    }
+}
+
+#[test]
+fn a_loss_in_flight_has_a_cause_and_a_fix() {
+    let said = answer_for_bridge("topic a out 0\nqueue_qos0_messages true", &["check"]);
+    assert_says(&said, &["is not sent again", "`topic a out 1`"], &[]);
+}
+
+#[test]
+fn a_fix_names_what_it_needs_of_an_unknown_broker() {
+    for (lines, said) in [
+        ("topic a out 1\nbridge_outgoing_retain false", "must accept retained messages"),
+        ("topic a in 1\ntry_private false", "fix: if the remote broker is mosquitto, remove"),
+    ] {
+        assert_says(&answer_for_bridge(lines, &["check", "--losses"]), &[said], &[]);
+    }
+}
+
+#[test]
+fn a_client_id_that_fits_into_no_topic_is_no_crash() {
+    for arguments in [&["check"][..], &["check", "--topic", "b"]] {
+        for more in ["", "notifications false"] {
+            let said = answer_for_bridge(
+                &format!("remote_clientid a#1\ntopic a out 1\n{more}"),
+                arguments,
+            );
+            assert_says(&said, &["Assumed"], &["panicked"]);
+        }
+    }
+}
+
+#[test]
+fn a_broker_that_a_placeholder_hides_is_named_first() {
+    let files =
+        [("hub.conf", OPEN), ("edge.conf", "connection up\naddress ${HUB}\ntopic a out 1\n")];
+    for arguments in [&["check"][..], &["check", "--topic", "a"]] {
+        let said = answer(&files, arguments);
+        assert!(said.starts_with("Left out: the whole file of edge.conf:2"), "{said}");
+    }
+}
+
+#[test]
+fn check_reports_a_standby_that_a_run_refuses() {
+    let conf = |port, line| {
+        format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n{line}\n")
+    };
+    let scenario = "title = 'T'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n[[board]]\nname = 'b'\nconf = 'b.conf'\n";
+    for (line, is_refused) in [
+        ("standby_of localhost:1883", false),
+        ("standby_of localhost:1838", true),
+        ("standby localhost:1883", true),
+        ("", true),
+    ] {
+        let files = [
+            ("a.conf", &*conf(1883, "standby localhost:1884")),
+            ("b.conf", &conf(1884, line)),
+            ("scenario.toml", scenario),
+        ];
+        for files in [&files[..], &files[..2]] {
+            for command in ["sim", "check"] {
+                let said = answer(files, &[command]);
+                assert_eq!(
+                    said.matches("do not fit together").count(),
+                    usize::from(is_refused),
+                    "{command}, {line}: {said}"
+                );
+            }
+        }
+    }
+}

@@ -1,5 +1,9 @@
-//! Advice that names an option is followed in real mosquitto: the installed 2.0, and the 2.1 that `TWINBOARD_MOSQUITTO`
-//! names. Both brokers must then start, and a message must cross the bridge.
+//! Advice is followed in real mosquitto: the installed 2.0.11, the 2.0.21 that `TWINBOARD_MOSQUITTO_2_0` names, and the
+//! 2.1 that `TWINBOARD_MOSQUITTO` names. `tests/mosquitto.sh` fetches those two. The brokers must then start, and
+//! messages must cross the bridge in both directions.
+
+mod conditions;
+mod settings;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,6 +19,16 @@ use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::following::reader::{self, Files};
 
+/// Each program with its version.
+fn mosquittos() -> [(String, &'static str); 3] {
+    let named = |variable| std::env::var(variable).expect(variable);
+    [
+        ("mosquitto".to_owned(), "2.0.11"),
+        (named("TWINBOARD_MOSQUITTO_2_0"), "2.0.21"),
+        (named("TWINBOARD_MOSQUITTO"), "2.1"),
+    ]
+}
+
 /// A broker `edge` with a bridge to a broker `hub`. In all texts, `HUB` and `TLS` are ports, and `DIR` is the folder.
 struct Case {
     /// The check whose advice is followed.
@@ -27,18 +41,19 @@ struct Case {
     /// What a person then writes in the two files. `-option` removes a line.
     new_edge: &'static str,
     new_hub: &'static str,
-    /// The beginning of the only version that has this finding.
-    version: &'static str,
+    /// The versions that have this finding.
+    versions: &'static [&'static str],
 }
 
 const fn edge(id: &'static str, edge: &'static str, advice: &'static str) -> Case {
-    Case { id, edge, hub: "", advice, new_edge: advice, new_hub: "", version: "" }
+    Case { id, edge, hub: "", advice, new_edge: advice, new_hub: "", versions: &ALL }
 }
 
 const fn hub(id: &'static str, hub: &'static str, advice: &'static str) -> Case {
-    Case { id, edge: "", hub, advice, new_edge: "", new_hub: advice, version: "" }
+    Case { id, edge: "", hub, advice, new_edge: "", new_hub: advice, versions: &ALL }
 }
 
+const ALL: [&str; 3] = ["2.0.11", "2.0.21", "2.1"];
 const TLS: &str = "+listener TLS 127.0.0.1\ncertfile DIR/crt\nkeyfile DIR/key";
 const HALF_TLS: &str = "+listener TLS 127.0.0.1\ncertfile DIR/crt";
 const CAFILE: &str = "bridge_cafile DIR/crt";
@@ -47,7 +62,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 34] = [
+const CASES: [Case; 35] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -57,11 +72,11 @@ const CASES: [Case; 34] = [
     Case { new_hub: "keyfile DIR/key", ..hub("mistake", HALF_TLS, "keyfile FILE") },
     Case { new_edge: "-remote_password", ..edge("misleading", "remote_password p", "remove this line") },
     Case { new_hub: "-keepalive_interval", ..hub("mistake", "keepalive_interval 60", "remove this line") },
-    Case { new_edge: "-bridge_receive_maximum", version: "2.0", ..edge("mistake", "bridge_receive_maximum 5", "remove this line") },
+    Case { new_edge: "-bridge_receive_maximum", versions: &["2.0.11", "2.0.21"], ..edge("mistake", "bridge_receive_maximum 5", "remove this line") },
     edge("misleading", "address 127.0.0.1 HUB", "address 127.0.0.1:HUB"),
     Case { hub: "retain_available false", ..edge("refused", "", "bridge_outgoing_retain false") },
     Case { hub: "max_qos 0", ..edge("refused", "topic t out 0", "notifications false") },
-    Case { hub: "max_keepalive 30", new_edge: "keepalive_interval 30", version: "2.1", ..edge("refused", "", "keepalive_interval") },
+    Case { hub: "max_keepalive 30", new_edge: "keepalive_interval 30", versions: &["2.0.21", "2.1"], ..edge("refused", "", "keepalive_interval") },
     Case {
         hub: "allow_anonymous false\npassword_file DIR/users",
         new_edge: "remote_username u\nremote_password p",
@@ -76,10 +91,11 @@ const CASES: [Case; 34] = [
     edge("no-session", "cleansession true", "cleansession false"),
     edge("no-session", "local_cleansession true", "local_cleansession false"),
     edge("misleading", MQTT_5, "bridge_protocol_version mqttv311"),
-    Case { version: "2.1", ..edge("no-session", MQTT_5, "bridge_session_expiry_interval 86400") },
+    Case { versions: &["2.1"], ..edge("no-session", MQTT_5, "bridge_session_expiry_interval 86400") },
     Case { hub: UNKNOWN, ..edge("retain-flag", "topic t in 1\ntry_private false", "bridge_protocol_version mqttv50") },
-    Case { hub: UNKNOWN, version: "2.1", new_edge: "bridge_protocol_version mqttv50\nbridge_receive_maximum 20",
+    Case { hub: UNKNOWN, versions: &["2.1"], new_edge: "bridge_protocol_version mqttv50\nbridge_receive_maximum 20",
         ..edge("retain-flag", "topic t in 1\ntry_private false\nmax_inflight_messages 0", "bridge_receive_maximum 20") },
+    Case { hub: UNKNOWN, new_edge: "-try_private", ..edge("retain-flag", "topic t in 1\ntry_private false", "remove `try_private false`") },
     edge("retain-flag", "bridge_outgoing_retain false", "bridge_outgoing_retain true"),
     edge("second-address", "address 127.0.0.1:HUB localhost:HUB", "round_robin true"),
     edge("memory-only", "", "persistence true"),
@@ -161,7 +177,9 @@ fn follow(case: &Case, program: &str, version: &str, unknown: &BTreeSet<&str>) {
         "user root\npersistence_location DIR/\nlistener {edge_port} 127.0.0.1\nallow_anonymous true\n\
          connection up\naddress 127.0.0.1:HUB\nrestart_timeout 1\ntopic t out 1"
     );
-    let edge = changed(&edge, case.edge);
+    let is_incoming = case.edge.contains("topic t in");
+    let back = if is_incoming { "out" } else { "in" };
+    let edge = changed(&edge, &format!("{}\n+topic back {back} 0", case.edge));
     let hub = changed("user root\nlistener HUB 127.0.0.1\nallow_anonymous true", case.hub);
     write_certificate(folder.path());
     for (name, text) in
@@ -184,8 +202,8 @@ fn follow(case: &Case, program: &str, version: &str, unknown: &BTreeSet<&str>) {
     for word in before.iter().flat_map(|finding| finding.cure.split([' ', '`'])) {
         assert!(!unknown.contains(word), "{word} in {context}");
     }
-    assert_eq!(before.iter().any(is_meant), version.starts_with(case.version), "{context}");
-    if !version.starts_with(case.version) {
+    assert_eq!(before.iter().any(is_meant), case.versions.contains(&version), "{context}");
+    if !case.versions.contains(&version) {
         return;
     }
 
@@ -198,45 +216,46 @@ fn follow(case: &Case, program: &str, version: &str, unknown: &BTreeSet<&str>) {
     let edge = start("edge.conf", edge_port, changed(&edge, case.new_edge));
     assert!(!findings().iter().any(is_meant), "{context}");
     eprintln!("following {version}: {}", case.advice);
-    if case.edge.contains("topic t in") {
-        assert_crosses(&hub, &edge);
-    } else {
-        assert_crosses(&edge, &hub);
-    }
+    let (sender, receiver) = if is_incoming { (&hub, &edge) } else { (&edge, &hub) };
+    assert_crosses("t", true, sender, receiver);
+    // The bridge has subscribed by now, and some hubs refuse a retained message.
+    assert_crosses("back", false, receiver, sender);
 }
 
-/// The message is retained, so it also crosses a bridge that connects later.
-fn assert_crosses(from: &Process, to: &Process) {
-    let connect = |name, broker: &Process| {
-        let mut client =
-            Client::new(name, true).with_version(ProtocolLevel::V5).with_login("u", "p");
-        client.connect(broker.address()).expect("a connection");
-        client
-    };
+fn connect(name: &str, broker: &Process) -> Client {
+    let mut client = Client::new(name, true).with_version(ProtocolLevel::V5).with_login("u", "p");
+    client.connect(broker.address()).expect("a connection");
+    client
+}
+
+/// A retained message also crosses a bridge that connects later.
+fn assert_crosses(topic: &str, retain: bool, from: &Process, to: &Process) {
     let mut subscriber = connect("subscriber", to);
-    subscriber.subscribe("t", QoS::AtMostOnce).expect("a subscription");
+    subscriber.subscribe(topic, QoS::AtMostOnce).expect("a subscription");
     let mut publisher = connect("publisher", from);
-    publisher.publish("t", "hello", QoS::AtMostOnce, true).expect("a connection");
+    publisher.publish(topic, "hello", QoS::AtMostOnce, retain).expect("a connection");
     assert!(matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_))), "{}", to.log());
 }
 
 #[test]
-#[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+#[ignore = "needs three versions of mosquitto"]
 fn each_fix_that_names_an_option_works_in_mosquitto_2_0_and_2_1() {
-    let newer =
-        std::env::var("TWINBOARD_MOSQUITTO").expect("TWINBOARD_MOSQUITTO names a mosquitto 2.1");
-    let unknown = unknown_options("mosquitto");
-    for case in &CASES {
-        follow(case, "mosquitto", "2.0.11", &unknown);
-        follow(case, &newer, "2.1", &BTreeSet::new());
+    let new_options = unknown_options("mosquitto");
+    for (program, version) in mosquittos() {
+        let unknown = if version == "2.1" { &BTreeSet::new() } else { &new_options };
+        for case in &CASES {
+            follow(case, &program, version, unknown);
+        }
     }
 }
 
 #[test]
-#[ignore = "needs mosquitto, and mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+#[ignore = "needs three versions of mosquitto"]
 fn with_the_advice_for_qos_2_a_whole_backlog_arrives() {
-    let newer = std::env::var("TWINBOARD_MOSQUITTO").expect("a mosquitto 2.1");
-    for (program, remote) in [("mosquitto", "hub"), (&newer, "hub"), (&newer, "simulated")] {
+    let [oldest, older, newer] = mosquittos().map(|(program, _)| program);
+    for (program, remote) in
+        [(&oldest, "hub"), (&older, "simulated"), (&newer, "hub"), (&newer, "simulated")]
+    {
         let folder = folder(&[]);
         let new = |name, lines: &str| {
             Process::new(program, folder.path(), name, free_port(), &format!("user root\n{lines}"))
@@ -295,7 +314,7 @@ fn assert_zero_is_no_limit(program: &str) {
         let conf = format!("{option} 0");
         let mut broker = Process::new(program, folder.path(), "a", free_port(), &conf);
         broker.start();
-        assert_crosses(&broker, &broker);
+        assert_crosses("t", true, &broker, &broker);
         let (said, _) = answer_in(folder.path(), &["check"]);
         assert!(!said.contains("at most"), "{said}");
     }

@@ -352,7 +352,7 @@ fn messages_name_the_cause_and_leave_a_file_that_starts() {
             format!("{bridge}try_private false\ntopic a in 1\n"),
             &["check", "--losses"],
             "mqttv50",
-            "remove `try_private",
+            "fix: remove `try_private",
         ),
         (
             format!("{bridge}topic # in 1 new/ old/phone/\n"),

@@ -117,7 +117,10 @@ fn a_topic_that_goes_nowhere_gets_its_reason() {
 #[test]
 fn losses_and_lines_get_the_cure_that_fits() {
     for (lines, cure) in [
-        ("address one two\ntopic a out 1", "add `round_robin true` below line 3\n"),
+        (
+            "address one two\ntopic a out 1",
+            "add `round_robin true` below line 3; then the bridge stays",
+        ),
         (
             "address far\ncleansession true\ntopic a out 0",
             "`cleansession false` in line 5, and write `topic a out 1` in line 6;",

@@ -1,4 +1,4 @@
-//! `twinboard check` has an error exactly where mosquitto 2.1 does not start.
+//! `twinboard check` has an error exactly where mosquitto 2.1 does not start, or a warning if 2.0 starts.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -12,6 +12,9 @@ use twinboard::lint::{self, Severity};
 use crate::common::process::free_port;
 
 const HASH: &str = "$7$101$M8a+R6Ba63xhHPcY$4OeBtmMf/Dh9hS7SIGFKaJERsgIDM+PGw+tXdHhWdOlnpTDPNgF0XM0j2+plKD2RZ37ovHpR3+VHR0Vny4uBMg==";
+
+/// What `check` says in place of an error that only the assumed version has.
+const ONLY_2_1: &str = "(mosquitto 2.0 starts)";
 
 /// A conf file, the file `f` beside it, and what `check` says. `L` begins a listener, `B` a bridge, and `H` is a hash.
 #[rustfmt::skip]
@@ -29,8 +32,8 @@ const FILES: &[(&str, &str, &str, &str)] = &[
     ("L\nmax_queued_messages 0100", "", "warning", "is read as 64"),
     ("L\nmax_queued_messages 10 000", "", "warning", "`000` is one word too many"),
     ("L\nper_listener_settings true", "", "error", "after a security option"),
-    ("per_listener_settings true\nacl_file f\nL", "", "error", "no `listener` above it"),
-    ("max_topic_alias 3\nL", "", "error", "no `listener` above it"),
+    ("per_listener_settings true\nacl_file f\nL", "", ONLY_2_1, "no `listener` above it"),
+    ("max_topic_alias 3\nL", "", ONLY_2_1, "no `listener` above it"),
     ("L\nL", "", "error", "line 1 already listens there"),
     ("L\nallow_anonymous false", "", "warning", "replaces line 2, for all listeners"),
     ("L\nlog_dest file a\nlog_dest file b", "", "error", "given twice"),
@@ -58,8 +61,8 @@ const FILES: &[(&str, &str, &str, &str)] = &[
     ("L\nB\ntopic b out here/ there/", "", "warning", "`here/` is read as 0"),
     ("L\npassword_file f", "# all\r\n ann : H\r\n\r\n", "no mistake", "found"),
     ("L\npassword_file no\npassword_file f", "ann:H", "warning", "replaces line 3"),
-    ("L\npassword_file f", "ann:plain\n", "error", "no password hash"),
-    ("L\npassword_file f", "ann:H\nann:H\n", "error", "is already defined in line 1"),
+    ("L\npassword_file f", "ann:plain\n", ONLY_2_1, "no password hash"),
+    ("L\npassword_file f", "ann:H\nann:H\n", ONLY_2_1, "is already defined in line 1"),
     ("L\npassword_file f", "\u{feff}ann:H\n", "warning", "byte order mark"),
     ("L\npassword_file f", "ann\u{a0}:H\n", "warning", "column 4 has a no-break space"),
     ("L\npassword_file f", "ann H\n", "warning", "has no `:`"),
@@ -156,7 +159,7 @@ fn mosquitto_starts_unless_there_is_an_error() {
                 .map_or_else(|| serves(port).then_some(true), |_| Some(false))
         });
         child.kill().and_then(|()| child.wait()).expect("it ends");
-        runs != Some(*severity != "error")
+        runs != Some(!["error", ONLY_2_1].contains(severity))
     });
     let wrong: Vec<_> = wrong.collect();
     assert!(wrong.is_empty(), "{wrong:?}");

@@ -62,7 +62,7 @@ fn a_claim_about_the_logins_names_what_may_change_them() {
         ("eclipse-mosquitto:2.0", "", "u:plain", ["warning[misleading]", "cannot connect"]),
         ("eclipse-mosquitto:2", hash, "u:plain", ["note[mistake]", "if the commands in"]),
         ("eclipse-mosquitto:2", hash, "", ["note[refuses-all]", "if the commands in"]),
-        ("alpine:3.12", start, "", ["warning[refuses-all]", "if the image has an older"]),
+        ("alpine:3.12", start, "", ["warning[refuses-all]", "if the image has mosquitto 1"]),
     ] {
         let files = [
             (

@@ -135,8 +135,8 @@ fn persistence_is_advised_with_a_folder() {
     for (file, lines, advice, added) in [
         ("etc/mosquitto/mosquitto.conf", "", FOLDER, 2),
         ("pi/root/etc/mosquitto/mosquitto.conf", "", FOLDER, 2),
-        ("usr/local/etc/mosquitto/mosquitto.conf", "", "writable `persistence_location`", 0),
-        ("mosquitto.conf", "user mosquitto\n", "writable `persistence_location`", 0),
+        ("usr/local/etc/mosquitto/mosquitto.conf", "", "needs a `persistence_location`", 0),
+        ("mosquitto.conf", "user mosquitto\n", "needs a `persistence_location`", 0),
         ("mosquitto.conf", "", FOLDER, 1),
     ] {
         let files = [(file, &*format!("{LOCAL}{lines}"))];

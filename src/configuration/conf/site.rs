@@ -82,6 +82,8 @@ pub struct Site {
     /// Whether the files show that it runs as a system service or in a container.
     pub is_deployed: bool,
     pub store_rival: Option<StoreRival>,
+    /// The mistakes with which mosquitto 2.0 starts, if the files do not show the version.
+    pub refused_only_by_2_1: Vec<Mistake>,
     /// The folder of its config file; empty if that is on no disk.
     pub folder: PathBuf,
 }
@@ -143,8 +145,10 @@ impl Site {
             && line.is_none_or(|line| may_be_in_version_1(line.option))
         {
             Some("mosquitto 1 accepts the line, which 2.1 does not".to_owned())
+        } else if self.is_accepted_by_2_0(mistake) {
+            Some("the broker is mosquitto 2.0".to_owned())
         } else if self.depends_on_version(mistake) {
-            Some("the image has an older mosquitto".to_owned())
+            Some("the image has mosquitto 1, and that works".to_owned())
         } else {
             self.script(if is_missing { Effect::AddsFiles } else { Effect::ChangesConfig })
         }
@@ -155,6 +159,13 @@ impl Site {
         let is_about_logins = self.login_files.contains(&mistake.file)
             || mistake.kind == MistakeKind::RefusesAll && !self.login_files.is_empty();
         if is_about_logins { self.script(Effect::AddsFiles) } else { None }
+    }
+
+    /// Whether the only doubt about a mistake is that the broker may be mosquitto 2.0.
+    pub(crate) fn is_accepted_by_2_0(&self, mistake: &Mistake) -> bool {
+        self.refused_only_by_2_1.contains(mistake)
+            && self.script(Effect::ChangesConfig).is_none()
+            && self.script_for_logins(mistake).is_none()
     }
 
     /// Whether the only doubt about a mistake is the unknown version in the container's image.

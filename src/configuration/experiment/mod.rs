@@ -19,4 +19,4 @@ mod probes;
 pub use failure::Failure;
 pub(crate) use outcome::Retained;
 pub use outcome::{Cause, InFlight, Outcome, QUEUED};
-pub(crate) use probes::{Ending, Way, of_bridge, of_broker, stand_in};
+pub(crate) use probes::{Ending, Way, of_bridge, of_broker, rule_back, stand_in};

@@ -114,7 +114,8 @@ pub(crate) fn of_bridge(
             }
         }
         for (qos, rules) in by_qos {
-            let goes_back = rules.iter().any(|at| goes_back(&bridge.rules, *at, direction));
+            let goes_back =
+                rules.iter().any(|at| rule_back(&bridge.rules, *at, direction).is_some());
             // Some services send retained messages only to a subscription without a wildcard.
             let has_wildcard = remote.service.is_some()
                 && rules.iter().any(|at| bridge.rules[*at].pattern().contains(['#', '+']));
@@ -186,16 +187,20 @@ fn with_one_rule(bridge: &BridgeSettings, rule: BridgeRule) -> BridgeSettings {
     }
 }
 
-/// Whether the bridge also forwards a topic of this rule in the other direction, under the same two names.
-fn goes_back(rules: &BridgeRules, at: usize, direction: Direction) -> bool {
-    let back = if direction == Direction::Out { Direction::In } else { Direction::Out };
-    let example = || {
-        let topics = TopicSet::of(rules[at].filter(direction));
-        let here = topics.example("x", topics.depth() + 1)?;
-        let there = rules.rename(direction, &here)?;
-        Some(!rules.matching(back, &there).is_empty() && rules.rename(back, &there)? == here)
-    };
-    rules[at].goes(back) || example() == Some(true)
+/// The index of the rule that forwards the topics of this one in the other direction, under the same
+/// two names. It is this rule, or one that is at least as wide.
+pub(crate) fn rule_back(rules: &BridgeRules, at: usize, direction: Direction) -> Option<usize> {
+    let back = direction.opposite();
+    if rules[at].goes(back) {
+        return Some(at);
+    }
+    let topics = TopicSet::of(rules[at].filter(direction));
+    let here = topics.example("x", topics.depth() + 1)?;
+    let there = rules.rename(direction, &here)?;
+    if rules.rename(back, &there)? != here {
+        return None;
+    }
+    rules.matching(back, &there).first().copied()
 }
 
 fn cached<K: PartialEq, V: Clone>(

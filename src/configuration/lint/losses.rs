@@ -18,7 +18,9 @@ use super::{Proof, guesses};
 use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
-use crate::experiment::{Cause, Ending, Failure, Outcome, Retained, Way, of_bridge, of_broker};
+use crate::experiment::{
+    Cause, Ending, Failure, InFlight, Outcome, Retained, Way, of_bridge, of_broker, rule_back,
+};
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
 /// are left out, and so are their bridges. Of a broker whose main config file is unseen, only the
@@ -96,9 +98,20 @@ impl Row {
         self.outcome.is_some_and(|outcome| outcome.cause == Some(Cause::NotSavedYet))
     }
 
+    /// Why queued messages are lost, or else the one in flight.
+    fn cause(&self) -> Option<Cause> {
+        // A bridge that keeps its queue also repeats each unacknowledged message of a higher QoS.
+        if self.loses_only_in_flight() { Some(Cause::Qos0) } else { self.outcome?.cause }
+    }
+
+    fn loses_only_in_flight(&self) -> bool {
+        self.outcome
+            .is_some_and(|outcome| outcome.lost == 0 && outcome.in_flight == Some(InFlight::Lost))
+    }
+
     /// The check that reports the same loss with `--losses`.
     pub fn check_id(&self) -> Option<&'static str> {
-        Some(match self.outcome?.cause? {
+        Some(match self.cause()? {
             Cause::NoPersistence | Cause::NotSavedYet | Cause::EmptyStore => "memory-only",
             Cause::Qos0 | Cause::ServiceQos0 => "default-qos",
             Cause::CleanSession => "no-session",
@@ -222,7 +235,7 @@ impl<'a> Losses<'a> {
         prove: impl Fn(&Fix) -> Proof,
     ) -> Vec<Advice> {
         let mut advice = Vec::new();
-        if let Some(cause) = row.outcome.and_then(|outcome| outcome.cause) {
+        if let Some(cause) = row.cause() {
             advice.push(self.advice_for_cause(row, cause, advised, prove));
         }
         if let Some(stale) = self.advice_for_stale_message(row) {
@@ -251,8 +264,13 @@ impl<'a> Losses<'a> {
         if let Some(advice) = self.advice_without_fix(row, cause) {
             return advice;
         }
+        let why = if row.loses_only_in_flight() {
+            "a QoS 0 message in flight is not sent again".to_owned()
+        } else {
+            cause.to_string()
+        };
         let Some(fix) = self.verified_fix(row, cause) else {
-            return Advice { cause: cause.to_string(), remedy: None };
+            return Advice { cause: why, remedy: None };
         };
         let second_cause = if cause == Cause::CleanSession && fix.cures_burst() {
             ", and with one it would still lose some QoS 2 messages after a cut"
@@ -268,7 +286,7 @@ impl<'a> Losses<'a> {
             };
             self.previews.examine(fix).words_with("", &proof) + other_way
         });
-        Advice { cause: format!("{cause}{second_cause}"), remedy: Some(remedy) }
+        Advice { cause: format!("{why}{second_cause}"), remedy: Some(remedy) }
     }
 
     /// The advice for a loss that no line of a config file prevents.
@@ -282,7 +300,7 @@ impl<'a> Losses<'a> {
 
     /// The changed lines that [`Self::advice`] puts into words.
     pub fn fix(&self, row: &Row) -> Option<Fix> {
-        let cause = row.outcome?.cause?;
+        let cause = row.cause()?;
         if self.advice_without_fix(row, cause).is_some() {
             None
         } else {
@@ -327,15 +345,18 @@ impl<'a> Losses<'a> {
             return None;
         }
         let link = &self.previews.links[*link];
-        let mut rules = ways.iter().flat_map(|way| &way.rules).copied();
-        let both = rules.clone().find(|at| {
-            link.settings.rules[*at].direction() == twinboard_messaging::mqtt::Direction::Both
+        let mut rules = ways.iter().flat_map(|way| way.rules.iter().map(|at| (*at, way.direction)));
+        let remedy = rules.find_map(|(narrow, direction)| {
+            let wide = rule_back(&link.settings.rules, narrow, direction)?;
+            let (file, number) = link.rule_at(wide);
+            let overlap = if wide == narrow {
+                String::new()
+            } else {
+                format!(" overlaps line {}", link.rule_at(narrow).1)
+            };
+            Some(format!("forward each topic in one direction only ({file}:{number}{overlap})"))
         });
-        let (file, number) = link.rule_at(both.or(rules.next()).unwrap_or_default());
-        Some(Advice {
-            cause: "an old retained message overwrites a newer one".to_owned(),
-            remedy: Some(format!("forward each topic in one direction only ({file}:{number})")),
-        })
+        Some(Advice { cause: "an old retained message overwrites a newer one".to_owned(), remedy })
     }
 
     /// The cause of a loss at a broker that has a persistence plugin, whose options are not
@@ -437,7 +458,11 @@ impl<'a> Losses<'a> {
                     let mut same = after.iter().filter(|new| {
                         new.direction == old.direction && new.rules.contains(&old.rules[0])
                     });
-                    same.next().is_some_and(|new| new.outcome.lost == 0)
+                    same.next().is_some_and(|Way { outcome, .. }| {
+                        let is_unchanged =
+                            row.loses_only_in_flight() && outcome.in_flight == Some(InFlight::Lost);
+                        outcome.lost == 0 && !is_unchanged
+                    })
                 })
             }
         }

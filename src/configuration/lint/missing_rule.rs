@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use twinboard_messaging::broker::Address;
 use twinboard_messaging::mqtt::{Direction, QoS, Topic};
 
 use super::fix::baseline::with_confs;
@@ -62,7 +63,7 @@ impl<'a> Offers<'a> {
     ) -> Option<String> {
         let Previews { system, links, .. } = &self.previews;
         let link = &links[missing.link];
-        if link.publishes_state_on(&missing.topic) {
+        if link.state_topic().as_ref() == Some(&missing.topic) {
             return Some("add no rule: the bridge publishes its state at both brokers".to_owned());
         }
         // A service accepts few topics, so a new rule would put the wrong one behind its prefix.
@@ -102,6 +103,9 @@ impl<'a> Offers<'a> {
                 "; write `{direction}` in place of `both` if the rule has the wrong direction"
             );
         }
+        if let Some((address, name)) = possible_way_back(system, links, link) {
+            words += &format!("; that can make a loop if {address} is `{name}`");
+        }
         let new_findings = self.previews.new_findings(&changes).unwrap_or_default();
         words += &new_findings.words("then");
         if !self.add_if_compatible(missing.link, changes, new_findings) {
@@ -135,6 +139,34 @@ impl<'a> Offers<'a> {
     }
 }
 
+/// The unknown address of a bridge, with a broker of the system that may have it, and whose own
+/// bridge may lead back.
+fn possible_way_back<'a>(
+    system: &'a System,
+    links: &[Link<'_>],
+    link: &Link<'a>,
+) -> Option<(&'a Address, &'a str)> {
+    if link.remote_node.is_some() || link.service().is_some() {
+        return None;
+    }
+    let address = link.settings.addresses.first().filter(|address| !address.is_loopback())?;
+    let back = links.iter().find(|other| {
+        let port = other
+            .conf
+            .container()
+            .map_or(Some(address.port), |container| container.port_behind(address.port));
+        other.local_node != link.local_node
+            && other.service().is_none()
+            && !other.settings.addresses.contains(address)
+            && other
+                .conf
+                .reach()
+                .iter()
+                .any(|reach| reach.from_network && Some(reach.listener.port) == port)
+    })?;
+    Some((address, &system.nodes[back.local_node].name))
+}
+
 /// The change of the rules, followed by the lines that it needs.
 fn changes(
     system: &System,
@@ -145,22 +177,20 @@ fn changes(
     let link = &links[*link];
     let ends = BridgeEnds {
         bridge: link.settings,
-        local: &link.conf.settings,
-        is_mosquitto: link.conf.settings.limits.like_mosquitto,
-        remote: system.remote_node(link).map(|node| &node.conf.settings),
+        remote_limits: system.remote_limits(link),
         service: link.service().map(|(service, _)| (service, link.client_id())),
     };
     let new = ends.new_rule(*direction, topic, published)?;
     let (change, qos) = match opposite(link, *direction, topic) {
         // That rule shows which topics and prefixes the user means.
         Some(at) if ends.service.is_none() => {
-            let qos = link.settings.rules[at].qos().max(new.rule.qos());
+            let qos = link.settings.rules[at].qos().max(new.rule.qos()).min(ends.max_qos());
             (Change::rule(link, at, Direction::Both, qos), qos)
         }
         _ => (Change::AddRule(link.number, new.rule.clone()), new.rule.qos()),
     };
     let mut changes = vec![change];
-    if ends.is_mosquitto && qos == QoS::ExactlyOnce {
+    if link.conf.settings.limits.like_mosquitto && qos == QoS::ExactlyOnce {
         let with_rule = with_confs(system, Fix::new(system, links, &changes).1);
         let links: Vec<_> = with_rule.links().collect();
         let cures = proposals::keeping_qos_2(&with_rule, &links, &links[link.number]);

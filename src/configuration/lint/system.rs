@@ -264,12 +264,11 @@ impl Node {
 }
 
 impl<'a> Link<'a> {
-    /// Whether the bridge publishes on this topic at both brokers whether it is connected.
-    pub(crate) fn publishes_state_on(&self, topic: &twinboard_messaging::mqtt::Topic) -> bool {
-        let bridge = self.settings;
-        bridge.notifications
-            && !bridge.notifications_local_only
-            && bridge.notification_topic() == *topic
+    /// The topic on which the bridge publishes at both brokers whether it is connected.
+    pub(super) fn state_topic(&self) -> Option<Topic> {
+        let bridge = self.bridge_for_routing();
+        (bridge.notifications && !bridge.notifications_local_only)
+            .then(|| bridge.notification_topic())
     }
 
     /// The file and the line of a line number of the bridge.

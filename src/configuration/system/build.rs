@@ -16,17 +16,60 @@ use super::{
     Program, Role, System, Target,
 };
 use crate::conf::mosquitto::line_numbers::BridgeLineNumbers;
-use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener};
+use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener, parse_lines, standby};
 use crate::conf::relay;
 use crate::conf::scenario::{self};
 use crate::conf::{ConfError, ConfText, Engine, Mistake, MistakeKind, compatibility};
-use crate::files::folder::CheckedScenario;
+use crate::files::folder::{CheckedScenario, PartialScenario};
+
+/// Why a scenario makes no system.
+#[derive(Debug, thiserror::Error)]
+enum Refusal {
+    #[error(transparent)]
+    OfLines(#[from] ConfError),
+    #[error("{0}")]
+    OfScenario(String),
+}
+
+impl From<String> for Refusal {
+    fn from(why: String) -> Self {
+        Self::OfScenario(why)
+    }
+}
+
+impl PartialScenario {
+    /// Why a run would refuse a scenario whose files have no mistakes. `file` is the name of its
+    /// `scenario.toml` in messages.
+    #[doc(hidden)]
+    pub fn refusals(&self, file: &str) -> Vec<Mistake> {
+        if !self.mistakes.is_empty() {
+            return Vec::new();
+        }
+        let Self { scenario, confs, texts, .. } = self.clone();
+        let mut confs: Vec<_> = confs.into_iter().flatten().collect();
+        // No host name may be looked up.
+        for listener in confs.iter_mut().flat_map(|conf| &mut conf.listeners) {
+            listener.bind_address = None;
+        }
+        match System::assemble(file, CheckedScenario { scenario, confs, texts }) {
+            Ok(_) => Vec::new(),
+            Err(Refusal::OfLines(error)) => error.mistakes,
+            Err(Refusal::OfScenario(why)) => {
+                vec![Mistake::of_file(file, why, "correct that, or the scenario does not start")]
+            }
+        }
+    }
+}
 
 impl System {
     /// Builds the system, or says what is wrong with it. Unlike [`System::new`], it leaves out the
     /// linter's findings.
     #[doc(hidden)]
     pub fn build(name: &str, scenario: CheckedScenario) -> Result<Self, String> {
+        Self::assemble(name, scenario).map_err(|why| why.to_string())
+    }
+
+    fn assemble(name: &str, scenario: CheckedScenario) -> Result<Self, Refusal> {
         let mut hosts = Vec::new();
         let mut mistakes = Vec::new();
         let mut bridge_lines = Vec::new();
@@ -63,7 +106,7 @@ impl System {
         }
         mistakes.extend(refused_bridges(&hosts, &addresses, &bridge_lines));
         if !mistakes.is_empty() {
-            return Err(ConfError { mistakes }.to_string());
+            return Err(ConfError { mistakes }.into());
         }
         let scenario::Scenario {
             title,
@@ -146,7 +189,7 @@ fn add_bridges(hosts: &mut [Host], addresses: &Addresses) {
 ///
 /// # Errors
 /// When the options of the two machines do not fit together.
-fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), String> {
+fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), ConfError> {
     for index in 0..hosts.len() {
         let host = &hosts[index];
         let Some(options) = host.broker().and_then(|broker| broker.settings.standby.clone()) else {
@@ -156,23 +199,21 @@ fn name_standby_cables(hosts: &mut [Host], addresses: &Addresses) -> Result<(), 
         let other = other.map(|other| &hosts[other.host]);
         let (own_name, other_name) = match other.and_then(|other| Some((other, other.broker()?))) {
             Some((other, broker)) => {
-                // Exactly one of the two must be the standby, and each must name the other.
-                let back = broker.settings.standby.as_ref();
-                let Some(back) = back.filter(|back| back.is_standby != options.is_standby) else {
-                    return Err(format!(
-                        "{} and {} do not fit together: one config file needs `standby \
-                         HOST:PORT` with the address of the other broker, and the other one \
-                         `standby_of HOST:PORT`",
-                        host.name, other.name
-                    ));
+                let leads_back = |address: &Address| {
+                    host.broker().is_some_and(|broker| broker.listens_at(address))
                 };
-                if !host.broker().is_some_and(|broker| broker.listens_at(&back.other)) {
-                    let option = if back.is_standby { "standby_of" } else { "standby" };
-                    return Err(format!(
-                        "{0} and {1} do not fit together: {1} has `{option} {2}`, but {0} does not \
-                         listen there",
-                        host.name, other.name, back.other
-                    ));
+                let partner = (other.name.as_str(), broker.settings.standby.as_ref());
+                if let Some(mistake) =
+                    standby::misfit((host.name.as_str(), &options), partner, leads_back)
+                {
+                    let conf = &broker.conf;
+                    let mistake = match parse_lines(&conf.text)
+                        .find(|line| standby::ROLES.contains(&line.option))
+                    {
+                        Some(line) => conf.mistake(&line, mistake),
+                        None => Mistake { file: conf.file.clone(), ..mistake },
+                    };
+                    return Err(mistake.into());
                 }
                 (host.name.to_string(), other.name.to_string())
             }

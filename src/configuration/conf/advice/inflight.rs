@@ -12,7 +12,7 @@ use twinboard_messaging::mqtt::{Direction, Filter, QoS};
 
 use super::bugs::Cure;
 
-pub(crate) const NO_LIMIT: Cure = Cure {
+pub const NO_LIMIT: Cure = Cure {
     option: "max_inflight_messages",
     value: "0",
     place: "at each broker that gets QoS 2 over a bridge",
@@ -20,14 +20,14 @@ pub(crate) const NO_LIMIT: Cure = Cure {
 
 /// A broker's limit of messages in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Limit {
+pub enum Limit {
     Lifted,
     Liftable,
     Fixed,
 }
 
 impl Limit {
-    pub(crate) fn of(broker: &Settings, may_change: bool) -> Self {
+    pub fn of(broker: &Settings, may_change: bool) -> Self {
         match broker.limits.max_inflight_messages {
             0 => Self::Lifted,
             // People choose 1 to keep their messages in order.
@@ -45,7 +45,7 @@ pub(crate) fn announces_limit(bridge: &BridgeSettings) -> bool {
 
 /// One direction in which a bridge forwards QoS 2. A broker outside the system has no index.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Flow {
+pub struct Flow {
     pub direction: Direction,
     pub sender: Option<usize>,
     pub receiver: Option<usize>,
@@ -55,7 +55,7 @@ pub(crate) fn has_qos_2(bridge: &BridgeSettings, direction: Direction) -> bool {
     bridge.rules.iter().any(|rule| rule.goes(direction) && rule.qos() == QoS::ExactlyOnce)
 }
 
-pub(crate) fn flows(
+pub fn flows(
     bridge: &BridgeSettings,
     local: usize,
     remote: Option<usize>,
@@ -69,7 +69,7 @@ pub(crate) fn flows(
 
 /// The brokers that need [`NO_LIMIT`] so that these `receivers` lose nothing, and no other flow
 /// loses more. None if one of them cannot get it, or if they are more than `most`.
-pub(crate) fn brokers_to_lift(
+pub fn brokers_to_lift(
     mut receivers: Vec<Option<usize>>,
     flows: &[Flow],
     limit: impl Fn(usize) -> Limit,

@@ -3,6 +3,6 @@
 pub mod allow;
 pub mod bugs;
 pub(crate) mod correction;
-pub(crate) mod inflight;
+pub mod inflight;
 pub mod new_rule;
 pub(crate) mod version_2_0;

@@ -2,19 +2,14 @@
 //! knows the other bridges, and makes sure that the rule closes no loop.
 
 use twinboard_messaging::broker::service::Service;
-use twinboard_messaging::broker::{BridgeSettings, Settings};
+use twinboard_messaging::broker::{BridgeSettings, Limits};
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, Direction, QoS, Topic};
 
-use super::bugs::Cure;
-use super::inflight::{Limit, NO_LIMIT};
-
-/// A bridge with what is known of its two brokers.
+/// A bridge with what is known of its remote broker.
 pub struct BridgeEnds<'a> {
     pub bridge: &'a BridgeSettings,
-    pub local: &'a Settings,
-    /// Whether the local broker is mosquitto, or imitates it.
-    pub is_mosquitto: bool,
-    pub remote: Option<&'a Settings>,
+    /// The limits of the listener to which it connects.
+    pub remote_limits: Option<&'a Limits>,
     /// The public service that the remote broker is, and the bridge's client id there.
     pub service: Option<(&'a Service, &'a str)>,
 }
@@ -24,8 +19,6 @@ pub struct NewRule {
     pub rule: BridgeRule,
     /// The topic behind the bridge. Only a public service makes it another one.
     pub topic: Topic,
-    /// The line without which mosquitto loses messages of the rule's QoS, if both brokers can get it.
-    pub needs: Option<Cure>,
 }
 
 impl BridgeEnds<'_> {
@@ -53,30 +46,20 @@ impl BridgeEnds<'_> {
             let (_, name) = new.forward(direction, topic)?;
             let is_right = (name == *topic || rule.has_prefix())
                 && opposite_matches(&new) == opposite_matches(old);
-            is_right.then(|| NewRule { needs: self.needs(&rule), rule, topic: name })
+            is_right.then_some(NewRule { rule, topic: name })
         })
     }
 
     /// A rule never raises a QoS, so QoS 1 also keeps that of a publisher with QoS 0.
     fn qos_for(&self, published: Option<QoS>) -> QoS {
         let least = if self.bridge.peer { QoS::ExactlyOnce } else { QoS::AtLeastOnce };
-        let mut qos = published.map_or(least, |published| published.max(least));
-        if let Some((service, _)) = self.service {
-            qos = qos.min(service.max_qos());
-        }
-        if let Some(remote) = self.remote {
-            let port = self.bridge.addresses.first().map(|address| address.port);
-            let limits = port.and_then(|port| remote.limits_by_port.get(&port));
-            qos = qos.min(limits.unwrap_or(&remote.limits).max_qos);
-        }
-        qos
+        published.map_or(least, |published| published.max(least)).min(self.max_qos())
     }
 
-    /// See [`NewRule::needs`].
-    fn needs(&self, rule: &BridgeRule) -> Option<Cure> {
-        let limits = [self.local, self.remote?].map(|broker| Limit::of(broker, true));
-        let can_help = limits.contains(&Limit::Liftable) && !limits.contains(&Limit::Fixed);
-        (self.is_mosquitto && rule.qos() == QoS::ExactlyOnce && can_help).then_some(NO_LIMIT)
+    /// The highest QoS that the remote broker accepts.
+    pub(crate) fn max_qos(&self) -> QoS {
+        let of_service = self.service.map_or(QoS::ExactlyOnce, |(service, _)| service.max_qos());
+        self.remote_limits.map_or(of_service, |limits| limits.max_qos.min(of_service))
     }
 }
 

@@ -55,10 +55,9 @@ pub(crate) fn advice_for_value(line: &Line<'_>) -> Option<Correction> {
 }
 
 /// Turns the mistake of a number with a unit into a warning, because mosquitto 2.0 starts with it.
-pub(crate) fn accept_unit(mistake: &mut Mistake) {
+pub(crate) fn accept_unit(line: &Line<'_>, mistake: &mut Mistake) {
     if mistake.stops_mosquitto()
-        && let Some(line) = Line::parse(0, &mistake.text)
-        && let Some(number) = number_in_2_0(&line)
+        && let Some(number) = number_in_2_0(line)
     {
         mistake.kind = MistakeKind::Misleading;
         mistake.message = format!("mosquitto 2.0 reads this value as {number}, and 2.1 refuses it");

@@ -274,7 +274,13 @@ fn give_to_default_listener<'a>(
                 reader.listeners.leave_out_default();
                 Mistake::refused(format!("{what}, which is then in use"), help)
             }
-            None => Mistake::misleading(what, help),
+            None => Mistake::misleading(
+                what,
+                format!(
+                    "if clients use port 1883, add `listener 1883` below \
+                     `per_listener_settings`; if not, {help}"
+                ),
+            ),
         };
         reader.config.notes.push(reader.mistake(&line, note));
     }

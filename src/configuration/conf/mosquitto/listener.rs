@@ -17,9 +17,10 @@ use twinboard_messaging::mqtt::{QoS, Topic};
 use super::Listener;
 use super::address::{DEFAULT_PORT, TLS_PORT, is_host};
 use super::line::Line;
+use super::options::{ConfOption, Section};
 use super::reader::ConfReader;
 use super::transport::{self, TransportOptions};
-use super::value::{Remarks, extra_word_remark, parse_in_range};
+use super::value::{Kind, Remarks, extra_word_remark, parse_in_range};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
 
@@ -32,6 +33,10 @@ const PARTNER_OPTIONS: [&str; 6] = [
     "cluster_secret",
     "cluster_seeds",
 ];
+
+/// The advice for an option that opens the default listener beside others. To move it closes that port.
+pub(super) const KEEP_DEFAULT_PORT: &str = "it opens port 1883: if clients use that, add `listener 1883` \
+                                            above it; if not, move it below a `listener` line";
 
 /// The listeners that have been read so far.
 #[derive(Default)]
@@ -217,6 +222,35 @@ fn add_option(reader: &mut ConfReader<'_>, set: impl Fn(&mut Limits) + 'static) 
     reader.listeners.options.entry(reader.listeners.current).or_default().push(Box::new(set));
 }
 
+/// The first line above the listeners for which mosquitto opens the default listener.
+fn line_that_opens_default<'a>(reader: &ConfReader<'a>) -> Option<Line<'a>> {
+    let sections = &reader.order.sections;
+    if !reader.config.is_before_2_1() {
+        return Some(reader.line(sections.default_listener?));
+    }
+    let opening = reader.order.last.iter().filter(|((section, _), (line, option))| {
+        let is_early = section.is_none() || *section == sections.default_listener;
+        let is_of_listener = option.section != Section::Security || sections.per_listener;
+        is_early && is_of_listener && opens_default_in_2_0(line, option)
+    });
+    opening.map(|(_, (line, _))| *line).min_by_key(|line| line.number)
+}
+
+/// Mosquitto 2.0 opens the default listener only if one of these settings differs from its default.
+/// [Tried with mosquitto 2.0.11 and 2.0.21]
+fn opens_default_in_2_0(line: &Line<'_>, option: &ConfOption) -> bool {
+    let value = line.words().next().unwrap_or_default();
+    match option.name {
+        "max_connections" => !value.starts_with('-'),
+        "max_qos" => value != "2",
+        "protocol" => value != "mqtt",
+        "tls_keyform" => value != "pem",
+        "allow_zero_length_clientid" => !line.flag(),
+        "cafile" | "plugin" | "psk_file" => true,
+        _ => option.section == Section::AnyListener && (option.kind != Kind::Flag || line.flag()),
+    }
+}
+
 impl Listeners {
     /// Makes the default listener the current one. If there is none yet, it begins at `line`.
     pub(super) fn default_listener(&mut self, line: usize) -> &mut Listener {
@@ -283,7 +317,12 @@ impl Listeners {
     fn finish_transports(&mut self, reader: &mut ConfReader<'_>) {
         for (listener, options) in std::mem::take(&mut self.transports) {
             let mistake = match listener.or(self.default) {
-                None => options.without_listener(&mut reader.config.notes),
+                None => {
+                    let opens_further_port = line_that_opens_default(reader).is_some()
+                        && !self.found.is_empty()
+                        && !self.has_default_port();
+                    options.without_listener(&mut reader.config.notes, opens_further_port)
+                }
                 Some(index) => {
                     let listener = &mut self.found[index];
                     if let Some(line) = options.half_certificate() {
@@ -430,20 +469,24 @@ impl Listeners {
     /// Warns of a listener option above the first `listener`, for which mosquitto opens the default
     /// listener.
     fn check_option_above_listeners(&self, reader: &mut ConfReader<'_>) {
-        let Some(early) = reader.order.sections.default_listener else { return };
+        let Some(early) = line_that_opens_default(reader) else { return };
         // A `port` line that opens no listener has a wrong value, and that is reported already.
-        if self.default.is_some() || self.found.is_empty() || reader.line(early).option == "port" {
+        if self.default.is_some() || self.found.is_empty() || early.option == "port" {
             return;
         }
         let what = "this option is before the `listener` that it belongs to";
-        let help = "move it below the `listener` line: here, mosquitto would open another \
-                    listener on port 1883";
-        let note = if self.on_tcp().any(|listener| listener.port == DEFAULT_PORT) {
+        let note = if self.has_default_port() {
+            let help = "move it below the `listener` line: here, mosquitto would open another \
+                        listener on port 1883";
             Mistake::refused(what, help)
         } else {
-            Mistake::misleading(what, help)
+            Mistake::misleading(what, KEEP_DEFAULT_PORT)
         };
-        reader.config.notes.push(reader.mistake(&reader.line(early), note));
+        reader.config.notes.push(reader.mistake(&early, note));
+    }
+
+    fn has_default_port(&self) -> bool {
+        self.on_tcp().any(|listener| listener.port == DEFAULT_PORT)
     }
 
     /// Gives each listener its limits. In the lab, clients connect through cables, and not to these

@@ -40,7 +40,7 @@ mod origins;
 mod plugin;
 mod reader;
 mod service;
-mod standby;
+pub(crate) mod standby;
 mod topic;
 mod transport;
 pub(crate) mod value;

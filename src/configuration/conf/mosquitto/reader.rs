@@ -24,9 +24,11 @@ use super::{
     service, standby, transport,
 };
 use crate::conf::advice::correction::{Action, Correction};
+use crate::conf::advice::version_2_0;
 use crate::conf::characters::{MARK, first_odd, first_odd_in};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
+use crate::conf::site::Image;
 
 /// The state while a file is read.
 pub(super) struct ConfReader<'a> {
@@ -234,7 +236,7 @@ impl<'a> ConfReader<'a> {
         };
         lines.insert(option.name, line.number);
         let placed = self.order.add(line, option, &self.config, &mut self.remarks);
-        let value = placed.and_then(|()| option.kind.read(line, raw, &mut self.remarks));
+        let value = placed.and_then(|()| self.read_value(line, option, raw));
         if !matches!(option.support, Support::Yes | Support::Own) {
             if let Err(mistake) = value {
                 self.remarks.push(mistake.only_in_mosquitto());
@@ -254,6 +256,23 @@ impl<'a> ConfReader<'a> {
             ));
         }
         Ok(())
+    }
+
+    /// Checks the value of a line as the broker's version of mosquitto does.
+    fn read_value(
+        &mut self,
+        line: &Line<'a>,
+        option: &ConfOption,
+        raw: &'a str,
+    ) -> Result<&'a str, Mistake> {
+        let earlier = self.remarks.len();
+        let mut value = option.kind.read(line, raw, &mut self.remarks);
+        if matches!(self.config.image(), Some(Image::V2_0(_))) {
+            for mistake in self.remarks[earlier..].iter_mut().chain(value.as_mut().err()) {
+                version_2_0::accept_unit(line, mistake);
+            }
+        }
+        value
     }
 
     /// Handles an option that Twinboard's broker does not use: with a note if it can be ignored,

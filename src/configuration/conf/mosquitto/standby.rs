@@ -9,13 +9,16 @@
 //! hold_text_clients true|false  whether text clients can connect to a standby, and wait for its takeover
 //! ```
 
-use twinboard_messaging::broker::Standby;
+use twinboard_messaging::broker::{Address, Standby};
 
 use super::address;
 use super::line::Line;
 use super::reader::{ConfReader, not_for_mosquitto};
 use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
+
+/// The options that name the other machine.
+pub(crate) const ROLES: [&str; 2] = ["standby", "standby_of"];
 
 /// The standby options that have been read so far.
 #[derive(Default)]
@@ -95,4 +98,27 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
         takeover_after_s: options.takeover_after_s.unwrap_or(3),
         ..standby
     });
+}
+
+/// The mistake in the file of the `partner` that a broker names: exactly one of the two must be the
+/// standby, and the partner's address must lead back.
+pub(crate) fn misfit(
+    (name, own): (&str, &Standby),
+    (partner, back): (&str, Option<&Standby>),
+    leads_back: impl FnOnce(&Address) -> bool,
+) -> Option<Mistake> {
+    let option = if own.is_standby { "standby" } else { "standby_of" };
+    let (why, help) = match back.filter(|back| back.is_standby != own.is_standby) {
+        Some(back) if leads_back(&back.other) => return None,
+        Some(back) => (
+            format!("{partner} has `{option} {}`, but {name} does not listen there", back.other),
+            format!("write the address of {name}"),
+        ),
+        None => (
+            "one config file needs `standby HOST:PORT`, and the other one `standby_of HOST:PORT`"
+                .to_owned(),
+            format!("write `{option}` with the address of {name}"),
+        ),
+    };
+    Some(Mistake::new(format!("{name} and {partner} do not fit together: {why}")).with_help(help))
 }

@@ -14,6 +14,7 @@ use twinboard_messaging::broker::transport::{
 };
 
 use super::line::Line;
+use super::listener::KEEP_DEFAULT_PORT;
 use super::options::{self, Section};
 use super::reader::ConfReader;
 use crate::conf::error::{Mistake, MistakeKind};
@@ -273,7 +274,11 @@ impl TransportOptions {
 
     /// The mistake for TLS options that belong to no listener. If `notes` already says that
     /// mosquitto refuses the line, that note is removed.
-    pub(super) fn without_listener(self, notes: &mut Vec<Mistake>) -> Option<Mistake> {
+    pub(super) fn without_listener(
+        self,
+        notes: &mut Vec<Mistake>,
+        opens_further_port: bool,
+    ) -> Option<Mistake> {
         let first = self.first.clone()?;
         let refusal = notes.iter().position(|note| {
             (&note.file, note.line, note.kind) == (&first.file, first.line, MistakeKind::Refused)
@@ -283,10 +288,12 @@ impl TransportOptions {
             None => self.listener().1.map_or(MistakeKind::Misleading, |mistake| mistake.kind),
         };
         let what = "this option is before the `listener` that it belongs to";
-        Some(
-            misleading_at(&first, what, "move it below a `listener` line of this file")
-                .with_kind(kind),
-        )
+        let help = if opens_further_port {
+            KEEP_DEFAULT_PORT
+        } else {
+            "move it below a `listener` line of this file"
+        };
+        Some(misleading_at(&first, what, help).with_kind(kind))
     }
 }
 

@@ -125,6 +125,8 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
             || vernemq::as_conf(text).is_some()
             || has_mosquitto_options(&lines)
             || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
+    let is_example =
+        has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf");
     if !is_of_broker {
         Some(Objection::OtherProgram)
     } else if is_of_other_broker(path, text)
@@ -133,9 +135,11 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
         Some(Objection::OtherBroker)
     } else if lines.is_empty() && !file.contains("mosquitto") {
         Some(Objection::OnlyComments)
-    } else if lines.iter().any(has_placeholder) || has_word(path, &TEMPLATES) {
+    } else if has_word(path, &TEMPLATES) {
         Some(Objection::Template)
-    } else if has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf") {
+    } else if let Some(line) = lines.iter().find(|line| has_placeholder(line)) {
+        Some(if is_example { Objection::Template } else { Objection::Placeholder(line.number) })
+    } else if is_example {
         Some(Objection::Example)
     } else {
         None

@@ -9,6 +9,7 @@ use twinboard_messaging::broker::Address;
 
 use super::candidates;
 use super::paths::Paths;
+use crate::compat::markers::is_about_unreadable;
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::version_2_0::{self, IMAGE_OF_2_1};
 use crate::conf::error::{Mistake, MistakeKind};
@@ -37,6 +38,8 @@ pub struct Found {
     pub paths: Paths,
     pub conf: Config,
     pub mistakes: Vec<Mistake>,
+    /// See [`Site::refused_only_by_2_1`].
+    refused_only_by_2_1: Vec<Mistake>,
 }
 
 impl Found {
@@ -82,14 +85,52 @@ impl Found {
             paths,
             conf,
             mistakes,
+            refused_only_by_2_1: Vec::new(),
         };
         if found.is_mosquitto() {
             found.conf.count_plugin_as_persistence();
-            found.adapt_to_image();
+            if let Some(image) = found.image() {
+                found.adapt_to_image(image);
+            }
+            found.compare_with_2_0(host);
         } else {
             found.conf.notes.retain(|note| note.kind != MistakeKind::Refused);
         }
         found
+    }
+
+    /// Notes the lines that stop mosquitto 2.1, if that version is only assumed, and 2.0 starts with all lines.
+    fn compare_with_2_0(&mut self, host: &str) {
+        const OLDER: Image = Image::V2_0(21);
+        let refused_lines = |found: &Self| -> Vec<Mistake> {
+            let all = found.start_mistakes();
+            all.filter(|mistake| !is_about_unreadable(&mistake.message)).cloned().collect()
+        };
+        if self.conf.image().is_some() || refused_lines(self).is_empty() {
+            return;
+        }
+        let mut older = self.clone();
+        older.joined.origins.deployment.image = Some(OLDER);
+        (older.conf, older.mistakes) =
+            read_for(&Engine::Native, &self.conf.file, &older.joined, host, &self.paths);
+        older.adapt_to_image(OLDER);
+        if !refused_lines(&older).is_empty() {
+            return;
+        }
+        // A system that runs with these lines has 2.0, so the advice must not harm that version.
+        let misleading =
+            older.conf.notes.iter().filter(|note| note.kind == MistakeKind::Misleading);
+        let helps: BTreeMap<_, _> =
+            misleading.map(|note| ((note.file.clone(), note.line), &note.help)).collect();
+        for note in &mut self.conf.notes {
+            if note.kind == MistakeKind::Refused
+                && !is_about_unreadable(&note.message)
+                && let Some(help) = helps.get(&(note.file.clone(), note.line))
+            {
+                note.help.clone_from(help);
+            }
+        }
+        self.refused_only_by_2_1 = refused_lines(self);
     }
 
     /// Records in its config where the broker runs, for the checks.
@@ -113,6 +154,7 @@ impl Found {
             login_files: self.conf.origins.access.files.clone(),
             is_deployed: self.is_deployed(),
             store_rival,
+            refused_only_by_2_1: self.refused_only_by_2_1.clone(),
             folder: self.paths.folder.clone(),
         }));
         self.conf.origins.deployment.other_broker =
@@ -137,12 +179,10 @@ impl Found {
 
     /// Adapts the config to the version of mosquitto in the container's image, and notes the
     /// options which that version refuses.
-    fn adapt_to_image(&mut self) {
-        let Some(image) = self.image() else { return };
+    fn adapt_to_image(&mut self, image: Image) {
         let conf = &mut self.conf;
         if matches!(image, Image::V2_0(_)) {
             conf.notes.iter_mut().for_each(Mistake::name_mosquitto_2_0);
-            self.mistakes.iter_mut().chain(&mut conf.notes).for_each(version_2_0::accept_unit);
         }
         for entry in Document::new(&self.joined.text).entries() {
             let line = entry.line.number;
@@ -213,10 +253,14 @@ impl Found {
     /// Why the real broker would not start, and what could make that false. A certain reason comes
     /// first.
     pub fn start_problem(&self) -> Option<(&Mistake, Option<String>)> {
-        let refused = self.conf.notes.iter().filter(|note| note.kind == MistakeKind::Refused);
-        let all = self.mistakes.iter().filter(|mistake| mistake.stops_mosquitto()).chain(refused);
-        all.map(|mistake| (mistake, self.conf.site().and_then(|site| site.doubt(mistake))))
+        self.start_mistakes()
+            .map(|mistake| (mistake, self.conf.site().and_then(|site| site.doubt(mistake))))
             .min_by_key(|(_, doubt)| doubt.is_some())
+    }
+
+    fn start_mistakes(&self) -> impl Iterator<Item = &Mistake> {
+        let refused = self.conf.notes.iter().filter(|note| note.kind == MistakeKind::Refused);
+        self.mistakes.iter().filter(|mistake| mistake.stops_mosquitto()).chain(refused)
     }
 
     /// The other files that it includes or names, as far as they are here.

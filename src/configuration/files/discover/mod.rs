@@ -61,6 +61,8 @@ pub struct Project {
     pub variants: Vec<Vec<String>>,
     /// The files that were passed over, each with the reason.
     left_out: Vec<String>,
+    /// The file and the line of each placeholder for which a broker's config file was passed over.
+    placeholders: Vec<String>,
     /// The config files of other brokers, which only look like those of mosquitto.
     foreign: Vec<String>,
     /// The mistakes that belong to no broker.
@@ -127,12 +129,14 @@ impl Project {
             })?;
             let foreign = search.left_out.extract_if(.., |(_, why)| *why == Objection::OtherBroker);
             let foreign: Vec<_> = foreign.map(|(file, _)| tree.shown(&file)).collect();
-            project.left_out.extend(
-                search
-                    .left_out
-                    .iter()
-                    .map(|(file, why)| format!("{} ({why})", tree.relative(file))),
-            );
+            for (file, why) in &search.left_out {
+                match why {
+                    Objection::Placeholder(line) if !search.found.is_empty() => {
+                        project.placeholders.push(format!("{}:{line}", tree.relative(file)));
+                    }
+                    _ => project.left_out.push(format!("{} ({why})", tree.relative(file))),
+                }
+            }
             if search.found.is_empty() && search.mistakes.is_empty() && foreign.is_empty() {
                 search.mistakes.push(no_broker_in(&folder, std::mem::take(&mut project.left_out)));
             }
@@ -235,7 +239,16 @@ impl Project {
 
     /// What was found, guessed and left out, in sentences.
     pub(crate) fn summary(&self) -> Vec<String> {
-        self.found().into_iter().chain(self.remarks()).collect()
+        self.found().into_iter().chain(self.unfilled()).chain(self.remarks()).collect()
+    }
+
+    /// The sentence on the config files that are left out only because of a placeholder.
+    pub fn unfilled(&self) -> Option<String> {
+        if self.placeholders.is_empty() {
+            return None;
+        }
+        let places = listed(self.placeholders.iter().cloned());
+        Some(format!("Left out: the whole file of {places}, until you fill in its placeholders."))
     }
 
     /// The sentence that lists the brokers.

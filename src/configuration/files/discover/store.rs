@@ -195,15 +195,23 @@ impl Found {
             .filter_map(|path| installation(path))
             .map(|(_, folder)| *folder)
             .collect();
-        // Any other file may be meant for `conf.d`, and mosquitto does not start with two
-        // locations.
-        let is_main = name(&self.path) == "mosquitto.conf" || self.has_options_of_service();
         let changes_user = Document::new(&self.text).all("user").any(|user| user.word() != "root");
         match Vec::from_iter(folders)[..] {
             [] if !changes_user => Location::WorkingFolder,
-            [Some(folder)] if is_main => Location::Missing(folder),
+            [Some(folder)] if self.is_surely_main_file(folder) => Location::Missing(folder),
             _ => Location::Unknown,
         }
+    }
+
+    /// Whether its file cannot be meant for a `conf.d`, where a second `persistence_location` stops
+    /// mosquitto. `location` is that of its kind of installation.
+    fn is_surely_main_file(&self, location: &str) -> bool {
+        // Debian's main file has a log file, and mosquitto refuses a second one.
+        let has_log_file =
+            Document::new(&self.text).all("log_dest").any(|entry| entry.word() == "file");
+        self.has_options_of_service()
+            || self.path.ends_with("etc/mosquitto/mosquitto.conf")
+            || name(&self.path) == "mosquitto.conf" && (location == IMAGE_LOCATION || has_log_file)
     }
 
     /// Whether it has one of the options that the main file of mosquitto's packages has for the

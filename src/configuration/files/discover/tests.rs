@@ -61,10 +61,10 @@ fn only_the_files_of_brokers_are_taken() {
     let left_out = [
         "mosquitto.conf.example (an example)",
         "rights.conf (an ACL)",
-        "roles/mosquitto.conf (a template)",
         "web/nginx.conf (of another program)",
     ];
     assert_eq!(found.left_out, left_out);
+    assert_eq!(found.placeholders, ["roles/mosquitto.conf:1"]);
 }
 
 /// Each case has the file that is taken by default, another file with its text, and the number of

@@ -48,6 +48,8 @@ pub(super) type LeftOut = Vec<(PathBuf, Objection)>;
 pub(crate) enum Objection {
     Example,
     Template,
+    /// Only the placeholder in this line shows that the file is a template.
+    Placeholder(usize),
     Acl,
     OtherProgram,
     OtherBroker,
@@ -62,7 +64,7 @@ impl std::fmt::Display for Objection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Example => "an example",
-            Self::Template => "a template",
+            Self::Template | Self::Placeholder(_) => "a template",
             Self::Acl => "an ACL",
             Self::OtherProgram => "of another program",
             Self::OtherBroker => "of another broker",

@@ -14,7 +14,13 @@ pub(super) static CHECK: Check = Check {
     id: "mistake",
     about: "a line that is not valid, or a file that cannot be read",
     why: "A broker does not start with such a file. The other lines are still checked, as \
-          far as they can be read.",
+          far as they can be read.\n\n\
+          Certificates, keys, password files and ACLs that are not here, as in a clone, share one warning. \
+          The JSON has a finding for each, which can be an error. The folders of mosquitto's packages, such as \
+          `/var/lib/mosquitto`, are assumed to exist. For a Dockerfile without a compose file, `docker run` is \
+          assumed to publish all ports, and to mount the data and each file that the image lacks.\n\n\
+          If the files do not show the version, a line that stops only mosquitto 2.1 is a warning. A line that \
+          mosquitto 2 refuses is only a note for version 1.",
     find: |system, found| {
         report_kind(system, found, &system.mistakes, MistakeKind::Invalid, Severity::Error);
         report_kind(system, found, notes(system), MistakeKind::Refused, Severity::Error);
@@ -60,7 +66,10 @@ pub(super) static MISLEADING: Check = Check {
     id: "misleading",
     about: "a line that mosquitto accepts, but that does not do what it seems to do",
     why: "Mosquitto starts with such a line and says nothing. The file looks right, and the system does \
-          something else.",
+          something else.\n\n\
+          For example, mosquitto looks for a relative path in the folder where it is started. A container, or a \
+          path such as `/var/lib/mosquitto`, shows that this is not the folder of the config file. A relative \
+          path to a certificate, a password file or an ACL is then a warning.",
     find: |system, found| {
         report_kind(
             system,
@@ -156,6 +165,10 @@ fn report_kind<'a>(
             continue;
         }
         let (severity, message) = match conf.and_then(|conf| doubt(conf, mistake)) {
+            // That is no reason to ignore the line: 2.0 may misread it, and an update stops the broker.
+            _ if site.is_some_and(|site| site.is_accepted_by_2_0(mistake)) => {
+                (Severity::Warning, format!("{} (mosquitto 2.0 starts)", mistake.message))
+            }
             Some((severity, doubt)) => {
                 (severity, format!("{}; you can ignore this if {doubt}", mistake.message))
             }

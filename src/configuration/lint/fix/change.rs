@@ -399,6 +399,12 @@ impl Change {
     pub(super) fn cost(&self, system: &System, links: &[Link<'_>]) -> Option<Cost> {
         match self {
             Self::Bridge(_, BridgeOption::OutgoingRetain(false)) => Some(Cost::NotRetained),
+            Self::Bridge(link, BridgeOption::OutgoingRetain(true))
+                if system.may_lead_to_other_broker(&links[*link]) =>
+            {
+                Some(Cost::NeedsRetain)
+            }
+            Self::Bridge(_, BridgeOption::RoundRobin) => Some(Cost::NoReturn),
             Self::ClientId(..) => Some(Cost::OneMachine),
             Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
             Self::Broker(_, BrokerOption::NoInflightLimit) => Some(Cost::NoInflightLimit),

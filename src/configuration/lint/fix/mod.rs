@@ -92,6 +92,9 @@ enum Cost {
     NotRetained,
     /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
     NeedsMosquitto,
+    /// The remote broker is not in the files, and may refuse retained messages.
+    NeedsRetain,
+    NoReturn,
     NoInflightLimit,
     /// A bridge keeps QoS 2, and no longer sends its state.
     Qos2WithoutState,
@@ -128,6 +131,8 @@ impl fmt::Display for Cost {
                 "do that only if the remote broker is mosquitto, because others may then refuse \
                  the bridge. With those, forward each topic in one direction only",
             ),
+            Self::NeedsRetain => f.write_str("the remote broker must accept retained messages"),
+            Self::NoReturn => f.write_str("then the bridge stays at any address that works"),
             Self::NoInflightLimit => f.write_str(
                 "any further broker that gets QoS 2 from there over a bridge needs that line, \
                  too. If you cannot change a broker, use QoS 1, or see `--explain burst`",
@@ -250,6 +255,8 @@ impl Fix {
                 | Cost::Bursts
                 | Cost::NotRetained
                 | Cost::NeedsMosquitto
+                | Cost::NeedsRetain
+                | Cost::NoReturn
                 | Cost::NoInflightLimit,
             ) => 0,
             Some(Cost::Qos2WithoutState | Cost::Duplicates | Cost::NotQueued) => 1,
@@ -300,9 +307,7 @@ impl Fix {
             Some(Location::WorkingFolder) if adds_persistence => {
                 "; a service's main file also needs `persistence_location /var/lib/mosquitto/`"
             }
-            Some(_) if adds_persistence => {
-                "; a service or a container also needs a writable `persistence_location`"
-            }
+            Some(_) if adds_persistence => "; the main file needs a `persistence_location`",
             _ => "",
         };
         let mut words = self.steps(here) + &self.judgement(proof);

@@ -147,7 +147,7 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
              `max_packet_size` in the broker"
         }
         P::BadTopic { is_invented: true, .. } => {
-            "a wildcard matches any topic, so check the topic and the payload before you use \
+            "a wildcard also matches other topics, so check the topic and the payload before you use \
              them, and catch errors in the message callback"
         }
         P::BadTopic { .. }

@@ -2,10 +2,12 @@
 //! mosquitto would do differently. `follower` calls this for each journey that it returns.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::advice::inflight::{self, Limit, NO_LIMIT};
 use twinboard_configuration::conf::mosquitto::rule_line;
-use twinboard_configuration::system::{Broker, CableName, HostName};
+use twinboard_configuration::system::{Broker, CableName, HostName, System};
 use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{Direction, Filter, QoS, Topic};
 
@@ -52,16 +54,44 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
         let wants = |filter: &Filter, topic: &Topic| {
             filter.matches(topic) && !(crossing.renames() && filter.as_str() == "#")
         };
+        let to_lift = brokers_to_lift(&snapshot.system, crossing);
+        // Where mosquitto would lose messages of QoS 2, it loses none with QoS 1.
+        let qos = if to_lift.is_some() { hop.qos } else { QoS::AtLeastOnce };
         if !has_rule
-            && let Some((new, reached)) = crossings.new_rule(crossing, &visit.topic, Some(hop.qos))
+            && let Some((new, reached)) = crossings.new_rule(crossing, &visit.topic, Some(qos))
             && reached.iter().any(|(broker, topic)| filters_at(snapshot, broker).iter().any(|filter| wants(filter, topic)))
             // With publishers on both sides, one direction is a decision and no mistake.
             && !reached.iter().any(|(broker, topic)| has_publisher(snapshot, broker, topic))
         {
             hop.missing_rule = Some(rule_line(&new.rule));
-            hop.rule_needs = new.needs;
+            if new.rule.qos() == QoS::ExactlyOnce && to_lift.is_some_and(|all| !all.is_empty()) {
+                hop.rule_needs = Some(NO_LIMIT);
+            }
         }
     }
+}
+
+/// The brokers that need [`NO_LIMIT`] if a crossing forwards QoS 2; `None` if one of them cannot get it.
+fn brokers_to_lift(system: &System, crossing: &Crossing<'_>) -> Option<BTreeSet<usize>> {
+    let brokers: Vec<_> = system.brokers().map(|(_, host, broker)| (host, broker)).collect();
+    let index = |name: &str| brokers.iter().position(|(host, _)| host.name.as_str() == name);
+    let local = if crossing.direction == Direction::Out { crossing.from } else { crossing.to };
+    if !is_mosquitto(brokers[index(local.as_str())?].1) {
+        return Some(BTreeSet::new());
+    }
+    let mut flows = Vec::new();
+    for (at, (_, broker)) in brokers.iter().enumerate() {
+        for (ends, bridge) in broker.bridges.iter().zip(&broker.settings.bridges) {
+            let remote = ends.remote.as_ref().and_then(|name| index(name.as_str()));
+            flows.extend(inflight::flows(bridge, at, remote));
+        }
+    }
+    let limit = |at: usize| {
+        let Broker { engine, settings, .. } = brokers[at].1;
+        let reads_its_file = matches!(engine, Engine::Native | Engine::Mosquitto);
+        Limit::of(settings, reads_its_file && settings.service.is_none())
+    };
+    inflight::brokers_to_lift(vec![index(crossing.to.as_str())], &flows, limit, usize::MAX)
 }
 
 /// Whether a broker is mosquitto, or imitates it.
@@ -164,7 +194,7 @@ mod tests {
 
     use crate::world::fixtures::SimLab;
 
-    /// The rules that are advised for the message of a line of the console, after these other
+    /// The lines that are advised for the message of a line of the console, after these other
     /// lines.
     fn advice(folder: &Folder, lines: &[&str]) -> Vec<String> {
         let mut lab = SimLab::of(folder);
@@ -174,7 +204,11 @@ mod tests {
         let snapshot = lab.snapshot();
         let last = snapshot.lab.journeys.since(0).rfind(|message| message.topic.as_str() == "t");
         let journey = snapshot.follower().journey(last.expect("a message").key).expect("known");
-        journey.hops.into_iter().filter_map(|hop| hop.missing_rule).collect()
+        let lines = journey
+            .hops
+            .into_iter()
+            .flat_map(|hop| [hop.missing_rule, hop.rule_needs.map(|cure| cure.to_string())]);
+        lines.flatten().collect()
     }
 
     /// Brokers with the ports 1883, 1884 and so on, each with these further lines.
@@ -214,6 +248,22 @@ mod tests {
         for (limit, rule) in [("", "topic t out 2"), ("max_qos 1", "topic t out 1")] {
             let pair = brokers(&[&bridge(1884, "topic other out 1"), limit]);
             assert_eq!(advice(&pair, &[SUBSCRIBE, publish]), [rule]);
+        }
+    }
+
+    /// A real mosquitto without a limit delivers 20 of 100 queued messages to one with a limit.
+    #[test]
+    fn mosquitto_gets_qos_2_only_if_each_further_receiver_can_lift_its_limit() {
+        let first = bridge(1884, "topic other out 1\nlike_mosquitto true");
+        let onward = bridge(1885, "topic t out 2");
+        for (second, third, expected) in [
+            (&*onward, "", &["topic t out 2", "max_inflight_messages 0"][..]),
+            (&onward, "max_inflight_messages 1", &["topic t out 1"]),
+            ("max_inflight_messages 1", "", &["topic t out 1"]),
+            ("max_inflight_messages 0", "", &["topic t out 2"]),
+        ] {
+            let lines = [SUBSCRIBE, "mosquitto_pub -p 1883 -t t -m 1 -q 2"];
+            assert_eq!(advice(&brokers(&[&first, second, third]), &lines), expected, "{second}");
         }
     }
 

@@ -10,7 +10,6 @@ use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 
-use super::advice::is_mosquitto;
 use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 
 /// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.
@@ -147,24 +146,21 @@ pub struct Route {
 }
 
 impl<'a> Crossings<'a> {
-    /// The bridge of a crossing with its brokers; none for peers, which need no rules.
+    /// The bridge of a crossing with its remote broker; none for peers, which need no rules.
     fn ends(&self, crossing: &Crossing<'a>) -> Option<BridgeEnds<'a>> {
         let Crossing { from, to, bridge, direction, .. } = *crossing;
         if bridge.peer {
             return None;
         }
-        let boards = if direction == Direction::Out { [from, to] } else { [to, from] };
-        let [local, remote] = boards.map(|board| {
-            let (.., broker) =
-                self.snapshot.system.brokers().find(|(_, host, _)| host.name == *board)?;
-            Some(broker)
-        });
-        let remote = &remote?.settings;
+        let board = if direction == Direction::Out { to } else { from };
+        let (.., remote) =
+            self.snapshot.system.brokers().find(|(_, host, _)| host.name == *board)?;
+        let remote = &remote.settings;
+        let of_port =
+            bridge.addresses.first().and_then(|address| remote.limits_by_port.get(&address.port));
         Some(BridgeEnds {
             bridge,
-            local: &local?.settings,
-            is_mosquitto: is_mosquitto(local?),
-            remote: Some(remote),
+            remote_limits: Some(of_port.unwrap_or(&remote.limits)),
             service: remote
                 .service
                 .as_ref()
@@ -229,7 +225,7 @@ impl<'a> Crossings<'a> {
                 let mut route = route.clone();
                 if let Some(topic) = crossing.forward(&route.topic) {
                     next.push_front((crossing.to, Route { topic, ..route }));
-                } else if let Some((NewRule { rule, topic, .. }, _)) =
+                } else if let Some((NewRule { rule, topic }, _)) =
                     self.new_rule(crossing, &route.topic, None)
                 {
                     route.missing.push((crossing.bridge.name.clone(), rule));

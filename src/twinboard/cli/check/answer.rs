@@ -49,6 +49,7 @@ type Found = (Finding, Option<Fix>);
 /// Prints the whole answer. `allowed` is the number of findings that are silenced.
 pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
+    output::out_wrapped(&as_lines(checked.unfilled.clone()));
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     let ignored = take_ignored_lines(&mut found, &nodes);
     found.sort_by_key(|(finding, _)| finding.harm());

@@ -101,6 +101,9 @@ pub(crate) fn check(check: &Check) -> ExitCode {
     }
     let checked = check.read(&Contents::new());
     if let Some(topic) = &check.topic {
+        if let Some(line) = &checked.unfilled {
+            output::err_wrapped(&(visible(line) + "\n"));
+        }
         let status = print_routes(&checked.systems, topic, check.format);
         for line in checked.found.iter().cloned().chain(checked.facts(&Said::default())) {
             output::err_wrapped(&(visible(line) + "\n"));

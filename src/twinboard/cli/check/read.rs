@@ -37,6 +37,8 @@ pub(super) struct Checked {
     pub file_count: usize,
     /// A sentence that lists the brokers of the project.
     pub found: Option<String>,
+    /// A sentence on the brokers that a placeholder hides. Each answer begins with it.
+    pub unfilled: Option<String>,
     /// Sentences about what was guessed or left out.
     pub remarks: Vec<String>,
     /// The files, by the names that findings use for them.
@@ -107,11 +109,14 @@ impl Checked {
     }
 
     fn add_scenario(&mut self, folder: Result<Folder, ConfError>, host: &str, changed: &Contents) {
-        let opened = folder
-            .and_then(|folder| self.add_scenario_files(folder, changed).open_partial(host, &[]));
+        let opened = folder.and_then(|folder| {
+            let folder = self.add_scenario_files(folder, changed);
+            Ok((folder.open_partial(host, &[])?, folder.shown_name(SCENARIO_FILE)))
+        });
         self.file_count += 1;
         match opened {
-            Ok(scenario) => {
+            Ok((mut scenario, file)) => {
+                scenario.mistakes.extend(scenario.refusals(&file));
                 self.file_count += scenario.confs.iter().flatten().count();
                 self.systems.push(lint::partial_system(scenario));
             }
@@ -124,6 +129,7 @@ impl Checked {
         let named_files = paths.iter().filter(|path| !path.is_dir()).count();
         self.file_count += project.brokers.len().max(named_files);
         self.found = project.found();
+        self.unfilled = project.unfilled();
         self.remarks = project.remarks();
         for broker in &project.brokers {
             for (shown_name, path, text) in broker.conf_files() {

@@ -1,18 +1,21 @@
-//! Finds nodes of a cluster that cannot join each other.
+//! Finds nodes of a cluster that cannot join each other, and a standby that cannot join its primary.
 
-use crate::conf::mosquitto::Config;
+use twinboard_messaging::broker::Address;
+
+use crate::conf::mosquitto::{Config, standby};
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "cluster",
-    about: "nodes of a cluster with the same name, or with different secrets",
+    about: "nodes of a cluster with one name or different secrets, or a standby that does not fit",
     why: "A node connects to the others with its name as the client id. Two nodes with the same \
           name disconnect each other forever. Nodes with different secrets ignore each other, so \
-          each one is a cluster of its own.",
+          each one is a cluster of its own. A primary and its standby must name each other.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
+    find_standbys(system, found);
     let nodes: Vec<_> = system
         .nodes
         .iter()
@@ -36,6 +39,35 @@ fn find(system: &System, found: &mut Findings) {
                 other.file
             );
             add("cluster_secret", what, "write the same `cluster_secret` in all files");
+        }
+    }
+}
+
+/// Compares the pairs in a folder of config files. Those of a scenario are compared when it is built.
+fn find_standbys(system: &System, found: &mut Findings) {
+    let lead =
+        |conf: &Config, address: &Address| Some(conf.site()?.leads.get(address)?.broker()?.0);
+    let mut reported = Vec::new();
+    for (index, node) in system.nodes.iter().enumerate() {
+        let Some(own) = &node.conf.settings.standby else { continue };
+        let Some(other) = lead(&node.conf, &own.other) else { continue };
+        if other == index || reported.contains(&other) {
+            continue;
+        }
+        let partner = &system.nodes[other];
+        let conf = &partner.conf;
+        // An unknown host may be this broker's machine.
+        let leads_back = |address: &Address| match lead(conf, address) {
+            Some(broker) => broker == index,
+            None => !address.is_loopback() && node.conf.listens_on(address.port),
+        };
+        let back = conf.settings.standby.as_ref();
+        if let Some(mistake) = standby::misfit((&node.name, own), (&partner.name, back), leads_back)
+        {
+            let line = standby::ROLES.iter().find_map(|option| conf.lines.options.get(option));
+            let at = line.map_or(conf.beginning(), |line| conf.at(*line));
+            found.add(Severity::Error, at, mistake.message, mistake.help.unwrap_or_default());
+            reported.push(index);
         }
     }
 }

@@ -12,7 +12,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     about: "a bridge whose address matches no listener in these config files",
     why: "The bridge tries to connect again and again, unless another program listens there. The other checks do \
          not know where it leads: a loop over that broker is not found. If several brokers listen on that port, \
-         `check` cannot tell which one is meant: name it with `--address`.",
+         `check` cannot tell which one is meant: name it with `--address`. Of a bridge's several \
+         addresses, the first one that leads to your files counts.",
     find,
 };
 

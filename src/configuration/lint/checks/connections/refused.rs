@@ -14,7 +14,9 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "refused",
     about: "a bridge that never connects",
     why: "For the remote broker a bridge is a client like any other. It needs a login that the broker accepts, \
-          and its will message must be within the broker's limits. The bridge tries again forever.",
+          and its will message must be within the broker's limits. The bridge tries again forever.\n\n\
+          If the broker refuses retained messages, `--fix` adds `bridge_outgoing_retain false`. Messages then \
+          arrive without the retain flag.",
     find,
 };
 

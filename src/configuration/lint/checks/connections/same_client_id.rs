@@ -14,7 +14,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          [MQTT-3.1.4-2]. Both clients connect again and disconnect each other forever, and messages for one are \
          sent to the other.\n\nA bridge without a `remote_clientid` builds its client id from the name of the \
          machine and its own name. So bridges with the same name in two files on one machine have the same client \
-         id. Each container has a name of its own.",
+         id. Each container has a name of its own.\n\nServices without a common Compose profile do not \
+         run together, unless a bridge of one leads to the other. Any conflict of their bridges is only a note.",
     find,
 };
 

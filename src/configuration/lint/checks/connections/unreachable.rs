@@ -23,7 +23,10 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          container, these are the programs of that container: also a port that Docker publishes answers \
          \"connection refused\". Containers connect to each other at their own ports, not at the published ones. A \
          bridge uses TLS only with `bridge_cafile`, `bridge_capath` or `bridge_tls_use_os_certs`, whatever its port \
-         is.",
+         is.\n\n\
+         A file with only bridges is a part of an unseen broker, whose listeners and persistence are unknown. It \
+         has no effect unless the main file includes it with `include_dir`. It counts as the main file if a \
+         container runs it, or if it is named `mosquitto.conf` outside `conf.d` and `share/mosquitto`.",
     find,
 };
 

@@ -28,7 +28,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
           every broker with unwanted retained topics.\n\
           \n\
           Test messages go through the rules with their prefixes: a triangle is not \
-          reported if no topic passes all three bridges.",
+          reported if no topic passes all three bridges. Each rule is tested with example topics, \
+          such as `sensors/x` for `sensors/#`.",
     find,
 };
 

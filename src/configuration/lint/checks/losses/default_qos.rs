@@ -11,7 +11,10 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     about: "a rule that gives no QoS, and so has QoS 0",
     why: "A rule's QoS limits the QoS of the messages that it forwards, and is 0 if the rule gives \
           none. So a message that was published with QoS 2 is forwarded with QoS 0, and is lost if \
-          the bridge is not connected. The loss is not reported.",
+          the bridge is not connected. The loss is not reported.\n\n\
+          QoS 1 has a price. All rules of a bridge share one queue, so a rule that gets QoS 1 can fill it \
+          sooner during a long cut. A bridge also sends a QoS 1 message again until it is accepted. So a \
+          message that is too large for the remote broker can block the bridge.",
     find,
 };
 

@@ -20,7 +20,17 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     why: "A broker keeps the session of its bridge: the queued messages, and the handshakes \
           that are not finished. With `persistence false`, which is mosquitto's default, they are \
           lost when the broker stops, even with QoS 1 or 2. With `persistence true`, mosquitto saves every \
-          30 minutes. Saving after each change writes its whole file each time, which wears out an SD card.",
+          30 minutes. A shorter `autosave_interval` loses less in a crash, but costs more writes. \
+          Saving after each change writes its whole file each time, which wears out an SD card. \
+          A plugin with `persist` in its file name counts as `persistence true`.\n\n\
+          With persistence, `--fix` also adds a `persistence_file` if the usual one is in use, and a \
+          `persistence_location` to the main file of a container or a service. A path such as `etc/mosquitto` \
+          shows a service; without one, the broker is assumed to start in a writable folder. Debian's main file \
+          already has persistence. In its `conf.d`, a second `persistence_location` stops mosquitto, and with a \
+          new `persistence_file` it starts without its old data.\n\n\
+          A broker with persistence sends its retained messages over its bridges again after a restart. They \
+          replace what a client has meanwhile published on the same topics at the other broker. Mosquitto does \
+          not save shared subscriptions, so a client must subscribe again even if its session is present.",
     find,
 };
 
@@ -89,7 +99,7 @@ fn check_queueing_broker(system: &System, node: usize, link: &Link<'_>, found: &
         if plugin.is_some() {
             "see the options of the persistence plugin"
         } else if cause == Cause::NoPersistence {
-            "write `persistence true`; a service also needs a writable `persistence_location`"
+            "write `persistence true`; a service's main file also needs a `persistence_location`"
         } else {
             "a shorter `autosave_interval` loses less, and costs more writes"
         },

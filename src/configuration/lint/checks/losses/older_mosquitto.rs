@@ -27,7 +27,9 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
          Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
          If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
-         simulate these bugs.",
+         simulate these bugs: it simulates mosquitto 1 and 2.0 as 2.0.21.\n\n\
+         The tag of the official image tells the version. For another image, an unknown tag, or a digest whose \
+         tag has no version, the answer lists the version as not checked.",
     find,
 };
 

@@ -68,6 +68,13 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
     if needs_maximum {
         fix = fix.and(set("bridge_receive_maximum", "20"));
     }
+    if link.remote_node.is_none() && link.service().is_none() {
+        let version = if fix.actions.len() > 1 { " and mosquitto 2.1 here" } else { "" };
+        return Correction::by_hand(format!(
+            "if the remote broker is mosquitto, remove `try_private false`; others need MQTT 5{version}: {}",
+            fix.words
+        ));
+    }
     let more = if fix.actions.len() > 1 { ", and this one must be mosquitto 2.1" } else { "" };
     fix.followed_by(&format!("; the remote broker must accept MQTT 5{more}"))
 }
@@ -81,7 +88,7 @@ fn find(system: &System, found: &mut Findings) {
         if !link.is_known_as_bridge() && loses(Direction::In) {
             let what = format!(
                 "bridge {name} receives changes without the retain flag, so this broker keeps \
-                 the old retained values until the bridge reconnects"
+                 the old retained values"
             );
             let at = link.at(link.lines.line_or_start("try_private"));
             found.add_corrected(
@@ -126,7 +133,7 @@ mod tests {
             "topic # in 2\ntry_private false",
             &[
                 "a.conf:4 warning: bridge a receives changes without the retain flag, so this broker keeps the old \
-                 retained values until the bridge reconnects",
+                 retained values",
             ],
         );
         check(

@@ -18,10 +18,16 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 fn find(system: &System, found: &mut Findings) {
     for link in system.links() {
         let bridge = link.settings;
-        let topic = bridge.notification_topic();
-        let Some((rule, remote)) = bridge.rules.forward(Direction::Out, &topic) else { continue };
-        let is_queued = rule.qos() > QoS::AtMostOnce && !bridge.local_cleansession;
-        if link.conf.settings.limits.like_mosquitto && is_queued && link.publishes_state_on(&remote)
+        let limits = &link.conf.settings.limits;
+        if !limits.like_mosquitto || bridge.local_cleansession {
+            continue;
+        }
+        let Some(topic) = link.state_topic() else { continue };
+        let mut rules =
+            bridge.rules.matching(Direction::Out, &topic).into_iter().map(|at| &bridge.rules[at]);
+        if let Some(rule) =
+            rules.find(|rule| rule.qos() > QoS::AtMostOnce || limits.queue_qos0_messages)
+            && bridge.rules.rename(Direction::Out, &topic).as_ref() == Some(&topic)
         {
             let what = format!(
                 "after a cut, the remote broker retains `0` on `{topic}` while bridge {} is \
@@ -29,7 +35,7 @@ fn find(system: &System, found: &mut Findings) {
                 bridge.name
             );
             let at = link.at(link.lines.line_or_start("notification_topic"));
-            let fix = "choose a `notification_topic` that no `out` rule matches";
+            let fix = "narrow that rule, or move the state and its subscribers to another topic";
             found.add(Severity::Note, at, what, fix);
         }
     }
