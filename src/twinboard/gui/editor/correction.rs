@@ -53,7 +53,7 @@ impl Obstacle {
             Err(error) => error.to_string(),
         };
         let mistakes = match folder.open_partial(host, engines) {
-            Ok(partial) => partial.mistakes,
+            Ok(partial) => [partial.refusals(SCENARIO_FILE), partial.mistakes].concat(),
             Err(error) => error.mistakes,
         };
         Some(Self { text, findings: lint::check(&lint::System { nodes: Vec::new(), mistakes }) })
