@@ -14,8 +14,6 @@ target=${CARGO_TARGET_DIR:-target}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 out=$target/package
 arm_platform=aarch64-unknown-linux-gnu
-# The version of the C library in Raspberry Pi OS 12.
-pi_glibc=2.36
 # For another processor, these are the prefix of the tools' names, and the command that runs the program.
 cross=
 emulator=
@@ -35,8 +33,16 @@ compilers_glibc() {
     echo __GLIBC__ __GLIBC_MINOR__ | "${cross}gcc" -E -P -include pthread.h - 2>/dev/null | tail -n 1 | tr ' ' .
 }
 
-runs_on_pi_os_12() {
-    printf '%s\n' "$1" "$pi_glibc" | sort --version-sort --check=quiet
+# Warns of each Raspberry Pi OS whose C library is older than the version $1. The warning begins with the words $2.
+warn_of_older_pis() {
+    local pair release glibc
+    for pair in "12 2.36" "13 2.41"; do
+        read -r release glibc <<<"$pair"
+        if ! printf '%s\n' "$1" "$glibc" | sort --version-sort --check=quiet; then
+            echo "warning: $2 glibc $1, but Raspberry Pi OS $release has $glibc." \
+                "For that system, build on Debian $release, for example in a container." >&2
+        fi
+    done
 }
 
 # Names all missing tools, before anything is built.
@@ -209,9 +215,7 @@ END
     try_program "$out/twinboard/twinboard"
     ls -l "$out/$name.deb" "$out/$name.tar.gz"
     echo "The program needs the C library glibc $glibc or later."
-    if [ "$architecture" = arm64 ] && ! runs_on_pi_os_12 "$glibc"; then
-        echo "warning: it does not run on Raspberry Pi OS 12, which has $pi_glibc." >&2
-    fi
+    if [ "$architecture" = arm64 ]; then warn_of_older_pis "$glibc" "the program needs"; fi
 }
 
 package_macos() {
@@ -274,9 +278,8 @@ esac
 built=${1:-}
 
 check_tools
-if [ "$system/$architecture" = linux/arm64 ] && [ -z "$built" ] && ! runs_on_pi_os_12 "$(compilers_glibc)"; then
-    echo "warning: this computer builds for glibc $(compilers_glibc), but Raspberry Pi OS 12 has $pi_glibc." \
-        "For that system, build on Debian 12 or Ubuntu 22.04, for example in a container." >&2
+if [ "$system/$architecture" = linux/arm64 ] && [ -z "$built" ]; then
+    warn_of_older_pis "$(compilers_glibc)" "this computer builds for"
 fi
 assets/web.sh
 collect_licenses
