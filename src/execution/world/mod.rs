@@ -40,6 +40,7 @@ pub mod snapshot;
 pub mod snapshot_sender;
 #[doc(hidden)]
 pub mod stored_data;
+mod tallies;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;

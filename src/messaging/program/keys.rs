@@ -59,6 +59,7 @@ pub struct Keys {
     pub(super) tiles: Vec<TileReader>,
     pub(super) sensors: Vec<super::sensors::Sensor>,
     pub(super) sensor_topics: Vec<SensorTopic>,
+    pub(super) command_topics: Vec<SensorTopic>,
     pub(super) heartbeats: Heartbeats,
 }
 
@@ -73,6 +74,7 @@ impl Keys {
             source: Source::BuiltIn,
             of_sensors: BTreeMap::new(),
             own_topics: Vec::new(),
+            command_topics: Vec::new(),
             default_qos: QoS::ExactlyOnce,
             default_retain: true,
             sensors: Vec::new(),

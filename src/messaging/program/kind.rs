@@ -116,6 +116,9 @@ pub struct Setup {
     pub sensor_topics: Arc<[super::sensors::SensorTopic]>,
     #[doc(hidden)]
     pub heartbeats: Arc<heartbeat::Heartbeats>,
+    /// The topics on which others set its sensors.
+    #[doc(hidden)]
+    pub command_topics: Arc<[super::sensors::SensorTopic]>,
 }
 
 /// Who has written a program.
@@ -147,6 +150,7 @@ impl Setup {
             sensors: Arc::default(),
             sensor_topics: Arc::default(),
             heartbeats: Arc::default(),
+            command_topics: Arc::default(),
         }
     }
 
@@ -175,12 +179,12 @@ impl Setup {
         self.sensor_keys.get(sensor).map(String::as_str)
     }
 
-    /// The topic of its own heartbeats, if it sends any.
-    #[cfg(feature = "live")]
+    /// Whether it is a counter that waits for its tallies in simulated time, too.
     #[doc(hidden)]
-    pub fn heartbeat_topic(&self) -> Option<&str> {
-        let key = super::sensors::heartbeat::HEARTBEAT;
-        self.keys.iter().find(|(name, _)| name == key)?.1.as_str()
+    pub fn waits_for_tallies(&self) -> bool {
+        self.keys.iter().any(|(key, value)| {
+            key == super::count::WAITS_FOR_TALLIES && value.as_bool() == Some(true)
+        })
     }
 
     /// The keys of its kind, as `scenario.toml` has them. Tiles have the descriptions of their sensors, too.
@@ -229,6 +233,7 @@ impl Setup {
         let sensors = std::mem::take(&mut keys.sensors).into();
         let sensor_topics = std::mem::take(&mut keys.sensor_topics).into();
         let heartbeats = std::mem::take(&mut keys.heartbeats).into();
+        let command_topics = std::mem::take(&mut keys.command_topics).into();
         let mistakes = keys.into_mistakes();
         if !mistakes.is_empty() {
             return (None, mistakes);
@@ -245,6 +250,7 @@ impl Setup {
             sensors,
             sensor_topics,
             heartbeats,
+            command_topics,
         });
         (setup, mistakes)
     }

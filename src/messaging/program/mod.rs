@@ -157,6 +157,9 @@ pub trait Program: CloneProgram + Send + Sync {
     /// Takes the states of the process that it replaces after an edit, before its first input.
     #[doc(hidden)]
     fn take_over(&mut self, _handover: sensors::handover::Handover) {}
+    /// Tells a program on a real machine which of its sensors have no current reading.
+    #[doc(hidden)]
+    fn set_unread(&mut self, _unread: &sensors::heartbeat::UnreadSensors) {}
     /// What the program's window may show.
     fn state(&self) -> &ProgramState;
 }

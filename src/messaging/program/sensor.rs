@@ -168,7 +168,7 @@ pub enum Liveness {
     Gone {
         since: Duration,
     },
-    /// This process has never had a heartbeat from it.
+    /// No heartbeat has come, or the last ones do not confirm this state.
     NotConfirmed,
     Alive,
     /// The program expects no heartbeats, or knows no state.

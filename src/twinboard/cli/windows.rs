@@ -5,6 +5,7 @@
 //! process, so the program starts itself again when the user chooses another scenario.
 
 mod one_program;
+mod readings;
 mod sensor_pipe;
 mod status_log;
 #[cfg(test)]
@@ -262,10 +263,9 @@ fn open_next(
 /// The command line that opens a choice.
 fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String> {
     let scenario = next.scenario.as_str();
-    let seed = RunSpec::WINDOW_SEED.to_string();
     let words: &[&str] = match next.mode {
         gui::Mode::Real => &[scenario],
-        gui::Mode::Simulated => &["sim", scenario, "--windows", "--by-hand", "--seed", &seed],
+        gui::Mode::Simulated => &["sim", scenario, "--windows", "--by-hand"],
         gui::Mode::Lesson => &["lesson", scenario],
     };
     let mut arguments: Vec<_> = words.iter().map(ToString::to_string).collect();

@@ -7,6 +7,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 use std::time::Instant;
 
 use crossbeam_channel::{Receiver, unbounded};
@@ -54,14 +55,18 @@ impl Process {
         writeln!(self.child.stdin.as_mut().expect("a pipe"), "{line}").expect("it runs");
     }
 
-    /// Waits until it prints these states: `o` for OK, `x` for KO. Returns the lines before that.
+    /// Waits until it prints these states: `o` for OK, `x` for KO, and in a status `r` for not read,
+    /// `c` for not confirmed and `d` for out of date. Returns the lines before that.
     #[track_caller]
     pub fn shows(&self, expected: &str) -> Vec<String> {
         let letters = |line: &String| {
             let states: Value = serde_json::from_str(line).expect("a line of JSON");
-            let letter = |number| match states[format!("sensor_{number}")] {
+            let letter = |number| match &states[format!("sensor_{number}")] {
                 Value::Bool(true) => 'o',
                 Value::Bool(false) => 'x',
+                Value::String(text) if text.starts_with("not read") => 'r',
+                Value::String(text) if text.starts_with("not confirmed") => 'c',
+                Value::String(text) if text.starts_with("out of date") => 'd',
                 _ => '?',
             };
             (1..=expected.len()).map(letter).collect::<String>()
@@ -185,11 +190,16 @@ impl Machine {
 
 /// The dual board as *Save as…* writes it.
 pub fn save(root: &Path, is_secure: bool) -> [Machine; 2] {
+    save_with_config_folder(root, is_secure, "/etc/mosquitto")
+}
+
+pub fn save_with_config_folder(root: &Path, is_secure: bool, config_folder: &str) -> [Machine; 2] {
     let lab = root.join("lab");
     twinboard(&["new", lab.to_str().expect("a path"), "--like", "dual-board"]);
     let mut folder = twinboard::conf::Folder::read(&lab).expect("a folder");
     folder.set_machine("board1", "127.0.0.2:2883").expect("a board");
     folder.set_machine("board2", "127.0.0.3:3883").expect("a board");
+    config_folder.clone_into(&mut Arc::make_mut(&mut folder.home).security.folder);
     folder.save_for_machines(&root.join("saved"), is_secure).expect("it is saved");
     for system in ["laptop", "board1/programs", "board2/programs"] {
         let system = root.join("saved/machines").join(system);

@@ -3,7 +3,9 @@
 
 use std::fs;
 
-use super::machine::{Machine, NO_PAUSES, Process, save};
+use rustix::process::Signal;
+
+use super::machine::{Machine, NO_PAUSES, Process, save, save_with_config_folder, wait_for};
 use super::terminal::in_own_network;
 
 const CARD1: &str = "card1_monitor";
@@ -67,36 +69,159 @@ fn a_pin_that_fails_while_its_service_is_down_reaches_the_display() {
         one.paste("mkdir wires; for pin in 17 27 22; do echo 0 >wires/$pin; done");
         one.paste(&one.commands("The pins of `card1_monitor`"));
         let card1 = start_unit(one, CARD1, "");
-        display.shows("oooooo");
+        display.shows("oooccc");
         write(one, "wires/17", "1");
-        display.shows("xooooo");
+        display.shows("xooccc");
 
         let log = kill(card1);
         assert!(log.iter().all(|line| !line.contains("false")), "no state is logged: {log:#?}");
         one.paste("echo 0 >wires/17; rm wires/27");
         let _card1 = start_unit(one, CARD1, "");
-        display.shows("oxoooo");
+        display.shows("oxoccc");
     });
 }
 
 #[test]
 #[ignore = "needs user namespaces and mosquitto"]
-fn states_are_not_confirmed_until_the_script_has_printed_each_sensor() {
+fn a_status_has_only_states_that_are_read_and_current() {
     with_machines(false, |one, two| {
         let _brokers = [one.broker(), two.broker()];
+        let print = |line: &str| write(one, "lines", &format!("{line}\n"));
         one.paste("mkfifo lines; echo 'cat <>lines' >pins/card1_monitor.sh");
+        two.paste("cp pins/card2_monitor.example.py pins/card2-monitor.py");
         let card1 = start_unit(one, CARD1, "");
-        one.paste(r#"printf '{"sensor_1": false}\n{"sensor2": true, "sensor_3": true}\n' >lines"#);
+        let card2 = start_unit(two, "card2_monitor", "");
         let display = start_unit(two, "global_display", "");
-        card1.logs("no value for sensor_2 and sensor_3 yet, so card1_monitor sends no heartbeat");
+        print(r#"{"sensor_1": false}"#);
+        card1.logs("no value for sensor_2 and sensor_3 yet");
+        card2.shows("xccrrr");
+        display.shows("xccccc");
+        for (line, own, shown) in [
+            (r#"{"sensor_2": true, "sensor_3": null}"#, "xor", "xocccc"),
+            (r#"{"sensor_2": 0}"#, "rrr", "cccccc"),
+            (r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#, "oxo", "oxoccc"),
+        ] {
+            print(line);
+            card1.shows(own);
+            display.shows(shown);
+        }
+        kill(card1);
+        display.shows("dddccc");
+        let log = kill(display);
+        assert!(log.iter().all(|line| !line.contains("pins")), "{log:#?}");
+    });
+}
 
-        // When the first heartbeat of this one comes, several of card 1 are overdue.
-        let _card2 = start_unit(two, "card2_monitor", "");
-        display.shows("xooooo");
-        display
-            .logs("sensors 1, 2, 3 not confirmed (no heartbeat yet); sensors 4, 5, 6 up to date");
-        one.paste(r#"echo '{"sensor_2": true, "sensor_3": null}' >lines"#);
-        display.logs("sensors 1, 2, 3, 4, 5, 6 up to date");
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn a_failed_pin_is_never_ok_while_a_backlog_is_replayed() {
+    with_machines(false, |one, two| {
+        let [broker1, broker2] = [one.broker(), two.broker()];
+        let mut card1 = one.program(CARD1);
+        card1.type_line(r#"{"sensor_1": true, "sensor_2": true, "sensor_3": true}"#);
+        let card2 = two.program("card2_monitor");
+        let display = start_unit(two, "global_display", "");
+        display.shows("ooo");
+
+        // The heartbeats of board 1 go on reaching the display, but its states wait for this monitor.
+        card2.signal(Signal::STOP);
+        card1.type_line(r#"{"sensor_2": false}"#);
+        for value in [true, false].repeat(40) {
+            card1.type_line(&format!(r#"{{"sensor_2": {value}}}"#));
+        }
+        card1.type_line(r#"{"sensor_3": false}"#);
+        display.shows("ccc");
+        card2.signal(Signal::CONT);
+        let before = display.shows("oxx");
+        assert!(before.iter().all(|status| !status.contains("true")), "{before:#?}");
+        for log in [broker1, broker2].map(kill) {
+            assert!(log.iter().all(|line| !line.contains("Saving")), "{log:#?}");
+            assert!(log.iter().any(|line| line.contains("New client")), "{log:#?}");
+        }
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn the_status_of_a_program_that_hangs_has_no_states() {
+    with_machines(false, |one, _| {
+        write(one, "hangs", "#!/bin/sh\necho '{\"sensor_1\": true}'; exec sleep 600\n");
+        let unit = one.run(
+            r#"chmod +x hangs; systemd-notify() { echo "$1" >&2; }; export -f systemd-notify
+            NOTIFY_SOCKET=none TWINBOARD=./hangs exec unshare --pid --fork bash run-program.sh card1_monitor"#,
+        );
+        unit.logs(r#"--status={"sensor_1": true}"#);
+        unit.logs("--status=card1_monitor does not answer");
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn a_plain_heartbeat_on_a_custom_topic_waits_for_the_pins_and_is_not_traced() {
+    with_machines(false, |one, _| {
+        let _broker = one.broker();
+        one.paste("sed -i '/^heartbeat_states/d; s|twinboard/heartbeat/card1_monitor|alive|' programs/scenario.toml");
+        let mut card1 = one.run("TWINBOARD_HAS_PIN_SCRIPT=1 exec twinboard ./programs --program card1_monitor --trace t.jsonl");
+        card1.type_line(r#"{"sensor_1": true, "sensor_2": true}"#);
+        card1.logs("is connected");
+        // Two heartbeats are due within this time.
+        assert_eq!(one.paste("mosquitto_sub -p 2883 -t alive -W 13 || test $? = 27"), "");
+        card1.type_line(r#"{"sensor_3": null}"#);
+        let subscriber = one.run("exec mosquitto_sub -p 2883 -t alive");
+        wait_for(&subscriber.output, "a heartbeat", |payload| payload == "1");
+        card1.signal(Signal::TERM);
+        card1.ends();
+        let packets = one.paste("twinboard trace t.jsonl | grep PUBLISH");
+        assert!(!packets.contains("alive"), "{packets}");
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn another_config_folder_gets_the_passwords_and_certificates_and_is_restored() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let pattern = root.path().join("my {board}");
+        let [one, two] =
+            save_with_config_folder(root.path(), true, pattern.to_str().expect("a path"));
+        // Only one of the two folders exists already.
+        one.paste("mkdir '../../my board1'");
+        write(&one, "../../my board1/passwords", "the owner's");
+        let _brokers = [one.broker(), two.broker()];
+        let mut card1 = one.program(CARD1);
+        card1.type_line(r#"{"sensor_1": false}"#);
+        two.program("card2_monitor").shows("x");
+        assert!(!one.folder.join("../etc/passwords").exists());
+        assert!(root.path().join("my board1/server.key").exists());
+
+        one.paste(&one.commands("Going back"));
+        assert_eq!(read(&one, "../../my board1/passwords"), "the owner's");
+        assert!(!root.path().join("my board1/server.key").exists());
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn the_folder_of_another_machine_leaves_the_broker_alone() {
+    with_machines(false, |one, two| {
+        let refuses = |commands: &str, reason: &str| {
+            let installation = two.run(commands);
+            installation.logs(reason);
+            assert_eq!(
+                installation.output.iter().collect::<Vec<_>>(),
+                [""; 0],
+                "no call of systemctl"
+            );
+        };
+        refuses(&one.own_commands(), "is the folder of board2, and not of board1");
+        assert_eq!(two.paste("ls ../etc"), "");
+
+        two.paste(&two.own_commands());
+        fs::rename(&one.folder, two.folder.join("../other")).expect("a folder");
+        let other = format!("cd ../other\n{}", one.own_commands());
+        refuses(&other, "is the broker of another board");
+        assert_eq!(read(two, "../etc/mosquitto.conf"), read(two, "mosquitto.conf"));
+        two.paste(&format!("bash uninstall.sh\n{other}"));
     });
 }
 
@@ -183,8 +308,8 @@ fn a_unit_that_cannot_work_fails_and_says_why() {
 #[test]
 #[ignore = "needs user namespaces and mosquitto"]
 fn a_machine_gets_only_services_that_can_start_there() {
-    with_machines(false, |one, two| {
-        two.run(&one.own_commands()).logs("has no program card1_monitor");
+    with_machines(false, |_, two| {
+        two.run("bash install-services.sh card1_monitor").logs("has no program card1_monitor");
         two.run("sh install-services.sh board2").logs("has no program board2");
         let without_twinboard = "mkdir few; ln -s $(type -P dirname grep sed) few
             PATH=$PWD/few /bin/bash install-services.sh card2_monitor";

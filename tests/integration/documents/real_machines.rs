@@ -125,11 +125,11 @@ fn states_are_marked_while_their_source_is_frozen() {
         let [one, two] = save(root.path(), true);
         let brokers = [one.broker(), two.broker()];
         let mut card1 = one.program("card1_monitor");
-        card1.type_line(r#"{"sensor_2": true}"#);
-        let card2 = two.program("card2_monitor");
+        card1.type_line(r#"{"sensor_1": true, "sensor_2": true, "sensor_3": true}"#);
+        let mut card2 = two.program("card2_monitor");
+        card2.type_line(r#"{"sensor_4": true, "sensor_5": true, "sensor_6": true}"#);
         let display = two.program("global_display");
         display.logs(HEALTHY);
-        card1.logs("the input has no value for sensor_1 and sensor_3 yet");
 
         brokers[0].signal(Signal::STOP);
         display.logs("sensors 1, 2, 3 may be out of date; sensors 4, 5, 6 up to date");
@@ -142,6 +142,9 @@ fn states_are_marked_while_their_source_is_frozen() {
         display.logs("sensors 1, 2, 3, 4, 5, 6 may be out of date");
         card2.signal(Signal::CONT);
         display.logs(HEALTHY);
+
+        drop(card1.child.stdin.take());
+        display.logs("sensors 1, 2, 3 not confirmed; sensors 4, 5, 6 up to date");
     });
 }
 
@@ -206,4 +209,19 @@ fn the_script_for_the_package_names_all_missing_tools_before_it_builds() {
         "make gcc-aarch64-linux-gnu binutils-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user";
     assert!(log.ends_with(&format!("sudo apt install {packages}\n")), "{log}");
     assert!(!output.status.success());
+}
+
+/// Debian 12 has glibc 2.36, and Debian 13 has 2.41.
+#[test]
+fn the_script_for_the_package_names_each_system_whose_c_library_is_too_old() {
+    let commands = r#"eval "$(sed -n '/^warn_of_older_pis()/,/^}/p' assets/package.sh)"; warn_of_older_pis "$0" x"#;
+    for (glibc, expected) in
+        [("2.36", [false, false]), ("2.41", [true, false]), ("2.43", [true, true])]
+    {
+        let mut command = Command::new("bash");
+        command.args(["-c", commands, glibc]).current_dir(env!("CARGO_MANIFEST_DIR"));
+        let output = command.output().expect("bash starts");
+        let log = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(["OS 12", "OS 13"].map(|system| log.contains(system)), expected, "{log}");
+    }
 }

@@ -455,7 +455,7 @@ fn settings_of_counters_and_tallies_are_read() {
     );
     wrong(
         "kind = 'card1', rate = 1",
-        "help: it belongs to a counter; card1 has sensors, topics, qos, retain, clean_session, forgets, heartbeat, address",
+        "help: it belongs to a counter; card1 has sensors, topics, qos, retain, clean_session, forgets, heartbeat, heartbeat_states, address",
     );
     wrong("kind = 'counter', qos = 3", "`qos` must be 0, 1 or 2, not 3");
     wrong("kind = 'counter', limit = 0", "`limit` must be at least 1");

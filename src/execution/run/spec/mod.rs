@@ -106,11 +106,6 @@ pub enum RunSpecError {
 }
 
 impl RunSpec {
-    /// The seed of a system that the user opens in a window. A seed decides which client connects
-    /// first; with this one, the worker of `primary-backup` has subscribed when its sensor begins.
-    #[doc(hidden)]
-    pub const WINDOW_SEED: u64 = 3;
-
     /// A run of the scenario's script with this seed.
     pub fn new(folder: Folder, seed: u64) -> Self {
         let scenario = match Folder::builtin(&folder.name) {

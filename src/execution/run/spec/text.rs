@@ -257,9 +257,12 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
         None => return Err(RunSpecError::Invalid("it does not begin with `run = 1`".to_owned())),
     }
     let raw: Raw = toml::from_str(text).map_err(|why| invalid(&why))?;
-    let scenario = match raw.files {
-        Some(files) => Source::Files(Folder::of(&raw.scenario, files)),
-        None => Source::Builtin(raw.scenario),
+    let earlier =
+        raw.digest.as_ref().and_then(|saved| digests::earlier_files(&raw.scenario, saved));
+    let scenario = match (raw.files, earlier) {
+        (Some(files), _) => Source::Files(Folder::of(&raw.scenario, files)),
+        (None, Some(folder)) => Source::Files(folder),
+        (None, None) => Source::Builtin(raw.scenario),
     };
     let is_changed = match (&scenario, raw.digest) {
         (Source::Builtin(_), Some(was)) => !digests::is_same(&was, &digest(&scenario.folder()?)),

@@ -44,7 +44,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::thread;
 use std::time::Duration;
 
@@ -57,6 +56,7 @@ use twinboard_configuration::system::{Command, HostName, NodeIndex, NodeName, Sy
 use twinboard_messaging::mqtt::ClientId;
 use twinboard_messaging::net::JumpDetector;
 use twinboard_messaging::net::{Clock, ConnectionCounter};
+use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
 
 use self::cables::ObserverFactory;
 use self::data::last_use::LastUse;
@@ -136,8 +136,8 @@ pub struct LabOptions {
     pub start_notes: Vec<StartNote>,
     pub unassigned: Vec<Unassigned>,
     pub memory: Memory,
-    /// While this is set, the programs at external brokers send no heartbeats.
-    pub withholds_heartbeats: Arc<AtomicBool>,
+    /// Set if the world has only the one program of a real machine.
+    pub unread_sensors: Option<Arc<Mutex<UnreadSensors>>>,
 }
 
 impl Default for LabOptions {
@@ -153,7 +153,7 @@ impl Default for LabOptions {
             start_notes: Vec::new(),
             unassigned: Vec::new(),
             memory: Memory::History,
-            withholds_heartbeats: Arc::default(),
+            unread_sensors: None,
         }
     }
 }
@@ -254,7 +254,7 @@ struct WorldContext<'a> {
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
-    withholds_heartbeats: &'a Arc<AtomicBool>,
+    withholds_heartbeats: &'a Option<Arc<Mutex<UnreadSensors>>>,
 }
 
 /// All state of the live world. The other files of this folder add methods to it.
@@ -284,7 +284,7 @@ struct World {
     /// The folder in which they run.
     folder: PathBuf,
     has_one_client: bool,
-    withholds_heartbeats: Arc<AtomicBool>,
+    withholds_heartbeats: Option<Arc<Mutex<UnreadSensors>>>,
     /// What the user has allowed to be executed.
     allowed: BTreeSet<Launch>,
     /// The nodes that start when the user allows what they execute.
@@ -353,7 +353,7 @@ impl World {
             commands: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
             has_one_client: lab.has_one_client,
-            withholds_heartbeats: lab.withholds_heartbeats,
+            withholds_heartbeats: lab.unread_sensors,
             allowed: BTreeSet::new(),
             awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),

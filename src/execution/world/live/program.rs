@@ -136,8 +136,7 @@ impl ProgramNode {
             program: process,
             cable: self.cable.named.cable.clone(),
             address: joined(addresses, "or"),
-            heartbeat_topic: program.setup.heartbeat_topic().map(str::to_owned),
-            withholds_heartbeats: context.withholds_heartbeats.clone(),
+            unread_sensors: context.withholds_heartbeats.clone(),
             has_tls: brokers.any(|broker| broker.conf.origins.deployment.cafile.is_some()),
         })
     }

@@ -1,13 +1,14 @@
 //! Adapts a program to an external broker. It tells the program why it cannot connect, because the
-//! program itself sees only its cable, which closes each connection that fails. And it withholds
-//! the program's heartbeats while they would confirm states that no pin has reported.
+//! program itself sees only its cable, which closes each connection that fails. On a real machine, it
+//! also tells the program which sensors are not read.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::Value;
 use twinboard_messaging::net::{Contact, SharedCable};
+use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
 use twinboard_messaging::program::{Input, Output, Program, ProgramState, SensorName};
 
 /// The first byte of a CONNACK, and of a TLS alert. [RFC 8446, section 5.1]
@@ -24,8 +25,7 @@ pub(super) struct RemoteClient {
     pub cable: SharedCable,
     pub address: String,
     pub has_tls: bool,
-    pub heartbeat_topic: Option<String>,
-    pub withholds_heartbeats: Arc<AtomicBool>,
+    pub unread_sensors: Option<Arc<Mutex<UnreadSensors>>>,
 }
 
 /// `seen` is the reason that the program's MQTT client gives.
@@ -52,16 +52,10 @@ impl Program for RemoteClient {
             let cause = explain(self.cable.contact(), self.has_tls, std::mem::take(reason));
             *reason = format!("{}: {cause}", self.address);
         }
-        let mut outputs = self.program.handle(now, input);
-        if self.withholds_heartbeats.load(Ordering::Relaxed) {
-            outputs.retain(|output| match output {
-                Output::Publish(_, message) => {
-                    self.heartbeat_topic.as_deref() != Some(message.topic.as_str())
-                }
-                Output::Subscribe(_) => true,
-            });
+        if let Some(unread) = &self.unread_sensors {
+            self.program.set_unread(&unread.lock());
         }
-        outputs
+        self.program.handle(now, input)
     }
 
     fn deadline(&self) -> Option<Duration> {

@@ -1,7 +1,5 @@
-//! Lets a counter that counts by itself wait until the tallies at its broker have subscribed. They
-//! start together, so chance would otherwise decide whether the first numbers reach anybody.
-//!
-//! The simulated world does not do this, because its saved runs must stay the same.
+//! Lets a counter that counts by itself wait until its [tallies](crate::world::tallies) have
+//! subscribed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,10 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use twinboard_messaging::program::{Input, Output, Program, ProgramState};
 
-/// A tally with two addresses tries each of them within this time. One that needs longer has a
-/// problem, which must not stop the counter.
-const LONGEST_WAIT: Duration = Duration::from_secs(3);
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+use crate::world::tallies::{LONGEST_WAIT, LOOK_EVERY};
 
 /// The state of a tally. The channel closes when its process ends.
 pub(super) type TallyState = watch::Receiver<Arc<ProgramState>>;

@@ -20,6 +20,7 @@ use crate::verdict::RetainedTopics;
 use crate::world::backend::WorldBackend;
 use crate::world::record::WorldRecord;
 use crate::world::snapshot::{BrokerCounts, RunState};
+use crate::world::tallies;
 
 impl WorldBackend for World {
     fn system(&self) -> &Arc<System> {
@@ -77,6 +78,12 @@ impl WorldBackend for World {
                 return;
             }
             (&NodeKind::Program { client, .. }, Role::Program(program)) => {
+                if program.setup.waits_for_tallies() {
+                    let awaited = tallies::of_counter(&self.system, index).into_iter();
+                    let awaited = awaited.filter_map(|tally| self.client(tally)).collect();
+                    let until = self.now() + tallies::LONGEST_WAIT;
+                    self.sim.waiting_counters.insert(client, (awaited, until));
+                }
                 let target = self.wiring.node(&self.system, &program.target);
                 let mut program = program.start(target, self.sim.latency_model.seed());
                 let handovers = &mut self.sim.recorded().record.handovers;

@@ -12,6 +12,7 @@ use twinboard_messaging::mqtt::Packet;
 
 use super::{ClientNumber, Sim, SimEvent};
 use crate::world::sim::connections::ConnectionEnd;
+use crate::world::tallies::LOOK_EVERY;
 
 /// The pause before a client without a reconnect policy dials again.
 const REDIAL: Duration = Duration::from_millis(20);
@@ -54,6 +55,10 @@ impl Sim {
         {
             return;
         }
+        if self.waits_for_tallies(client) {
+            return self.schedule(LOOK_EVERY, SimEvent::ClientDials(client));
+        }
+        self.waiting_counters.remove(&client);
         let node = self.clients[client.0].node();
         let cable = self.clients[client.0].cable.clone();
         let cut = self.connections.cable(&cable).state() == CableState::Cut;
@@ -68,6 +73,12 @@ impl Sim {
         self.add_connection(&cable, ConnectionEnd::Client(client), ConnectionEnd::Node(node, conn));
         let connect = self.clients[client.0].connect();
         self.send_from_client(client, vec![connect]);
+    }
+
+    fn waits_for_tallies(&self, counter: ClientNumber) -> bool {
+        let Some((tallies, until)) = self.waiting_counters.get(&counter) else { return false };
+        let mut running = tallies.iter().filter_map(|tally| self.program_state(*tally));
+        self.now < *until && running.any(|tally| !tally.shown.subscribed)
     }
 
     /// Schedules the next attempt to connect, at the client's next broker if it has several.

@@ -105,6 +105,8 @@ pub struct Sim {
     programs: BTreeMap<ClientNumber, Box<dyn Program>>,
     /// The programs that get no `Input::Time` for now.
     held_timers: BTreeSet<ClientNumber>,
+    /// The counters that do not dial yet, each with its [tallies](super::tallies) and the end of its wait.
+    waiting_counters: BTreeMap<ClientNumber, (Vec<ClientNumber>, Duration)>,
     /// Events that wait until a client is thawed.
     frozen: BTreeMap<ClientNumber, Vec<SimEvent>>,
     /// When the next timer of each program is due.

@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::{CountMessage, CounterRun, DEFAULT_TOPIC};
+use super::{CountMessage, CounterRun, DEFAULT_TOPIC, WAITS_FOR_TALLIES};
 use crate::defect::{self, Defect};
 use crate::mqtt::{Message, QoS, Topic};
 use crate::program::keys::Keys;
@@ -27,7 +27,16 @@ pub static COUNTER: Kind = Kind {
     name: "counter",
     title: "a counter",
     about: "publishes 1, 2, 3 …",
-    keys: &["topic", "rate", "qos", "retain", "limit", "clean_session", "resend_last"],
+    keys: &[
+        "topic",
+        "rate",
+        "qos",
+        "retain",
+        "limit",
+        "clean_session",
+        "resend_last",
+        WAITS_FOR_TALLIES,
+    ],
     words: &["publish", "published"],
     http: true,
     read,
@@ -81,6 +90,8 @@ fn read(keys: &mut Keys) -> Option<(Facts, Start)> {
     let topic = keys.parse("topic", DEFAULT_TOPIC, Topic::parse);
     let every = interval(keys);
     let qos = keys.qos();
+    // This only checks the value. The world does the waiting.
+    keys.flag(WAITS_FOR_TALLIES);
     let limit = keys.take("limit");
     if limit == Some(0) {
         let help =

@@ -21,3 +21,6 @@ pub use tally::{Anomaly, AnomalyKind, TALLY, longest_gap};
 
 /// The topic of counters and tallies that name none.
 pub(super) const DEFAULT_TOPIC: &str = "count";
+
+/// The key for [`super::Setup::waits_for_tallies`].
+pub(super) const WAITS_FOR_TALLIES: &str = "waits_for_tallies";

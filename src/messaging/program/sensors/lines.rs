@@ -32,8 +32,10 @@ struct Entry {
 pub struct Request {
     /// The own sensors that do not have their value yet.
     pub changes: Vec<(SensorName, Value)>,
-    /// All its keys, also those whose value is null or not new.
-    pub named: Vec<String>,
+    /// The own sensors for which it has a value, also one that is not new.
+    pub read: Vec<SensorName>,
+    /// The own sensors for which it has null.
+    pub unread: Vec<SensorName>,
     /// The keys of other boards' sensors, which the program cannot set.
     pub foreign: Vec<String>,
 }
@@ -76,14 +78,17 @@ impl SensorLines {
                     shortened(&key, MAX_QUOTED)
                 ));
             };
-            request.named.push(key.clone());
-            if wanted.is_null() {
-                continue;
-            }
             if !sensor.is_own() {
-                request.foreign.push(key);
+                if !wanted.is_null() {
+                    request.foreign.push(key);
+                }
                 continue;
             }
+            if wanted.is_null() {
+                request.unread.push(sensor.name.clone());
+                continue;
+            }
+            request.read.push(sensor.name.clone());
             match sensor.value_for(&wanted) {
                 Some(new) if is_same(&new, value) => {}
                 Some(new) => request.changes.push((sensor.name.clone(), new)),
@@ -129,8 +134,20 @@ impl SensorLines {
 
     /// The line with the current values of all sensors.
     pub fn write(&self) -> String {
-        let member =
-            |entry: &Entry| format!("{}: {}", Value::from(entry.key.as_str()), entry.value);
+        self.write_with_doubts(|_| None)
+    }
+
+    /// As [`Self::write`], but a value with a doubt becomes a text: `"out of date (was OK)"`.
+    pub fn write_with_doubts(&self, doubt_of: impl Fn(&Sensor) -> Option<&'static str>) -> String {
+        let member = |entry: &Entry| {
+            let value: Value = match (doubt_of(&entry.sensor), &entry.value) {
+                (None, _) | (_, Value::Null) => entry.value.clone(),
+                (Some(doubt), Value::Bool(true)) => format!("{doubt} (was OK)").into(),
+                (Some(doubt), Value::Bool(false)) => format!("{doubt} (was KO)").into(),
+                (Some(doubt), other) => format!("{doubt} (was {})", plain_text(other)).into(),
+            };
+            format!("{}: {value}", Value::from(entry.key.as_str()))
+        };
         format!("{{{}}}", self.0.iter().map(member).collect::<Vec<_>>().join(", "))
     }
 }
@@ -160,7 +177,8 @@ mod tests {
         let line = r#"{"sensor_1": false, "sensor_2": null, "sensor_4": true, "sensor_5": "KO"}"#;
         let expected = Request {
             changes: vec![(5.into(), json!(false))],
-            named: [1, 2, 4, 5].map(|number| format!("sensor_{number}")).into(),
+            read: vec![4.into(), 5.into()],
+            unread: Vec::new(),
             foreign: vec!["sensor_1".to_owned()],
         };
         assert_eq!(card2.read(line), Ok(expected));

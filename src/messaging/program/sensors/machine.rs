@@ -28,7 +28,7 @@ use bytes::Bytes;
 use serde_json::Value;
 
 use super::handover::{Handover, KeptState, OldPublishers};
-use super::heartbeat::Heartbeats;
+use super::heartbeat::{Heartbeats, UnreadSensors};
 use super::payload::{self, Unread};
 use super::read::ReadRules;
 use super::remote::Remote;
@@ -44,6 +44,9 @@ use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Toke
 /// How many of its own payloads a board recognizes when they come back. Only one is on its way at a time; the rest are
 /// duplicates.
 const MAX_ECHOES: usize = 8;
+
+/// While so many publications of a real machine wait for the broker, its further changes are merged.
+const MAX_UNACKNOWLEDGED: usize = 100;
 
 /// A board with sensors.
 #[derive(Debug, Clone)]
@@ -69,6 +72,9 @@ pub struct Sensors {
     bridge: Option<bool>,
     /// The clicks that the broker has not acknowledged yet.
     clicks: Clicks,
+    /// The times of this connection's unacknowledged states. Only a real machine keeps them.
+    unacknowledged: BTreeMap<Token, Duration>,
+    is_on_real_machine: bool,
     /// How many publications were made, without fences.
     published: u64,
     /// When each sensor gets its next value by itself.
@@ -142,6 +148,8 @@ impl Sensors {
             backlog: Backlog::Over,
             bridge: None,
             clicks: Clicks::default(),
+            unacknowledged: BTreeMap::new(),
+            is_on_real_machine: false,
             published: 0,
             due: vec![None; settings.sensors.len()],
             random: seed,
@@ -178,6 +186,7 @@ impl Sensors {
         if let Some(shown) = self.shown(place) {
             settings.sensors[place].show(shown, &value, origin, now);
         }
+        self.heartbeats.note_change(place, &value);
         self.values[place] = Some(value);
         self.publish_soon(|topic| topic.has(place));
     }
@@ -254,7 +263,7 @@ impl Sensors {
     /// Handles a message by its topic: a heartbeat, the fence, the bridge's state, a command, or
     /// sensor values.
     fn receive(&mut self, now: Duration, topic: &Topic, payload: &Bytes, retain: bool) {
-        if self.heartbeats.receive(now, topic, retain) {
+        if self.heartbeats.receive(now, topic, payload, retain, &self.values) {
             return;
         }
         let kept = self.where_kept(retain);
@@ -399,6 +408,9 @@ impl Sensors {
             _ if self.has_own() => Some(false),
             _ => return self.state.ignore(now, topic.as_str(), "it is neither 1 nor 0".to_owned()),
         };
+        if self.bridge == Some(false) {
+            self.heartbeats.note_lost_bridge();
+        }
         if self.has_own() || self.fence.is_back {
             self.show_bridge(now);
         }
@@ -445,7 +457,10 @@ impl Sensors {
     }
 
     /// The publications that are needed and allowed now.
-    fn publications(&mut self) -> Vec<Output> {
+    fn publications(&mut self, now: Duration) -> Vec<Output> {
+        if self.unacknowledged.len() >= MAX_UNACKNOWLEDGED {
+            return Vec::new();
+        }
         let settings = Arc::clone(&self.settings);
         let is_online = self.state.connection.is_online();
         let mut outputs = Vec::new();
@@ -471,6 +486,9 @@ impl Sensors {
             self.published += 1;
             let token = Token(self.published);
             self.clicks.published(token, |place| topic.has(place));
+            if self.is_on_real_machine && topic.qos > QoS::AtMostOnce {
+                self.unacknowledged.insert(token, now);
+            }
             if state.echoes.len() == MAX_ECHOES {
                 state.echoes.pop_front();
             }
@@ -512,7 +530,7 @@ impl Sensors {
     fn update_state(&mut self, now: Duration) {
         for sensor in &mut self.state.remote_sensors {
             if let Some(message) = &mut sensor.message {
-                message.liveness = self.heartbeats.liveness(&sensor.name);
+                message.liveness = self.heartbeats.liveness(&sensor.name, sensor.place);
             }
         }
         for sensor in &mut self.state.own_sensors {
@@ -589,6 +607,8 @@ impl Program for Sensors {
             }
             Input::Disconnected { reason } => {
                 self.state.connection.set_offline(now, reason);
+                self.unacknowledged.clear();
+                self.heartbeats.note_lost_connection();
                 self.has_current_states = false;
                 self.fence.reset();
             }
@@ -604,13 +624,17 @@ impl Program for Sensors {
                 self.receive(now, &topic, &payload, retain);
             }
             Input::Acknowledged(token) if Fence::is_token(token) => {}
-            Input::Acknowledged(token) => self.clicks.sent(token),
+            Input::Acknowledged(token) => {
+                self.unacknowledged.remove(&token);
+                self.clicks.sent(token);
+            }
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
             Input::Time => {
                 self.measure(now);
+                let waiting_since = self.unacknowledged.values().next().copied();
                 // Before the fence is back, its states may not be published yet.
-                if let Some(heartbeat) = self.heartbeats.tick(now)
+                if let Some(heartbeat) = self.heartbeats.tick(now, &self.values, waiting_since)
                     && self.fence.is_back
                 {
                     self.published += 1;
@@ -619,7 +643,7 @@ impl Program for Sensors {
             }
             Input::PublishNumbers(_) => self.publish_soon(|_| true),
         }
-        let outputs = self.publications().into_iter().chain(output).chain(online).collect();
+        let outputs = self.publications(now).into_iter().chain(output).chain(online).collect();
         self.update_state(now);
         outputs
     }
@@ -643,6 +667,11 @@ impl Program for Sensors {
                 shown.unsent = old.unsent;
             }
         }
+    }
+
+    fn set_unread(&mut self, unread: &UnreadSensors) {
+        self.is_on_real_machine = true;
+        self.heartbeats.unread.clone_from(unread);
     }
 
     fn deadline(&self) -> Option<Duration> {

@@ -10,6 +10,7 @@
 //!                           payload: JSON or plain text <--- MQTT
 //! ```
 
+mod confirmation;
 #[doc(hidden)]
 pub mod handover;
 #[doc(hidden)]
@@ -40,7 +41,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use self::heartbeat::{CONFIRMED_BY, HEARTBEAT};
+use self::heartbeat::{CONFIRMED_BY, HEARTBEAT, HEARTBEAT_STATES};
 use super::kind::{Kind, Window};
 use super::sensor::{SensorName, plain_text};
 use crate::mqtt::{ClientId, QoS, Topic};
@@ -63,6 +64,7 @@ pub static SENSORS: Kind = Kind {
         "bridge_state",
         "will",
         HEARTBEAT,
+        HEARTBEAT_STATES,
         CONFIRMED_BY,
     ],
     words: &["republish"],
@@ -75,7 +77,16 @@ pub static CARD1: Kind = Kind {
     name: "card1",
     title: "card1",
     about: "sensors 1 to 3 of `dual-board`",
-    keys: &["sensors", "topics", "qos", "retain", "clean_session", "forgets", HEARTBEAT],
+    keys: &[
+        "sensors",
+        "topics",
+        "qos",
+        "retain",
+        "clean_session",
+        "forgets",
+        HEARTBEAT,
+        HEARTBEAT_STATES,
+    ],
     words: &["republish"],
     http: false,
     read: |keys| read::preset(keys, CARD1.name, "sensors 1 to 3"),
@@ -94,6 +105,7 @@ pub static CARD2: Kind = Kind {
         "clean_session",
         "forgets",
         HEARTBEAT,
+        HEARTBEAT_STATES,
         CONFIRMED_BY,
     ],
     words: &["republish"],

@@ -63,6 +63,7 @@ impl Remote {
                 keys.refuse("topics", what, None);
             }
         }
+        keys.command_topics.clone_from(&commands);
         let Some(raw) = keys.take::<RawWill>("will") else {
             return Some(Self { commands, ..Self::default() });
         };

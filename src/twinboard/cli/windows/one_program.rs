@@ -6,8 +6,10 @@
 
 use std::io::{self, IsTerminal};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
+use parking_lot::Mutex;
 use time::UtcOffset;
 use twinboard_configuration::conf::{Engine, EngineOverride};
 use twinboard_configuration::system::{NodeName, System};
@@ -19,7 +21,7 @@ use twinboard_execution::world::live::data::Data;
 use twinboard_execution::world::live::{self, LabOptions, Options};
 
 use super::sensor_pipe::SensorPipe;
-use super::status_log::StatusLog;
+use super::status_log::{StatusLog, TrustBySensor};
 use super::{Windows, quit, repaint_callbacks};
 use crate::cli::data::owner::Owner;
 use crate::cli::open;
@@ -65,8 +67,8 @@ fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Re
     };
     let (changed, ready) = repaint_callbacks();
     let reads_input = !io::stdin().is_terminal();
-    let start = Start { args, system, data, offset, changed, reads_input, memory: Memory::History };
-    start.run(|live| {
+    let start = Start { args, system, data, offset, changed, reads_input, has_window: true };
+    start.run(|live, _| {
         let only = Some((name.clone(), window));
         let private = gui::PrivateOptions { only, data_keeper: None };
         gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)
@@ -82,10 +84,10 @@ fn without_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow:
     let address = twinboard_messaging::text::joined(system.remote_targets(program), "or");
     let changed = Box::new(|| {});
     let reads_input = !is_in_background();
-    let start = Start { args, system, data, offset, changed, reads_input, memory: Memory::Present };
-    start.run(|live| {
+    let start = Start { args, system, data, offset, changed, reads_input, has_window: false };
+    start.run(|live, trust| {
         errln!("There is no display, so {name} runs without a window until a signal ends it.");
-        let mut log = StatusLog::new(address);
+        let mut log = StatusLog::new(address, trust);
         for snapshot in &live.snapshots {
             let Some((_, program)) = snapshot.program(name) else { continue };
             if let twinboard_execution::world::snapshot::RunState::Failed(why) = &program.run {
@@ -144,23 +146,23 @@ struct Start<'a> {
     changed: Box<dyn Fn() + Send>,
     /// Whether lines on standard input set the sensors.
     reads_input: bool,
-    memory: Memory,
+    has_window: bool,
 }
 
 impl Start<'_> {
     /// Runs the program until `wait` returns.
     fn run(
         self,
-        wait: impl FnOnce(&RunningWorld) -> anyhow::Result<()>,
+        wait: impl FnOnce(&RunningWorld, Arc<Mutex<TrustBySensor>>) -> anyhow::Result<()>,
     ) -> anyhow::Result<ExitCode> {
-        let Self { args, system, data, offset, changed, reads_input, memory } = self;
+        let Self { args, system, data, offset, changed, reads_input, has_window } = self;
         let _lock = data.lock()?;
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = args.trace_files.open(&header, None, false)?;
         let (_, name, program) = system.programs().next().context("the program is missing")?;
-        let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup.sensors);
+        let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup, has_window);
         let mut to_trace = trace.listener();
-        let on_entry = move |entry: &std::sync::Arc<Entry>| {
+        let on_entry = move |entry: &Arc<Entry>| {
             to_pipe(entry);
             if let Some(to_trace) = &mut to_trace {
                 to_trace(entry);
@@ -175,12 +177,15 @@ impl Start<'_> {
             changed,
             entries: Some(Box::new(on_entry)),
         };
-        let withholds_heartbeats = pipe.withholds_heartbeats.clone();
-        let lab = LabOptions { memory, withholds_heartbeats, ..LabOptions::default() };
+        let trust = Arc::clone(&pipe.trust);
+        let memory = if has_window { Memory::History } else { Memory::Present };
+        let unread_sensors = Some(Arc::clone(&pipe.unread));
+        let lab = LabOptions { memory, unread_sensors, ..LabOptions::default() };
         let live =
             live::start_with(lab, system, options).context("the program cannot be started")?;
         signals::on_stop(quit(&live.requests))?;
-        let ended = pipe.start(live.requests.clone(), reads_input).and_then(|()| wait(&live));
+        let ended =
+            pipe.start(live.requests.clone(), reads_input).and_then(|()| wait(&live, trust));
         live.end();
         trace.finish();
         ended.map(|()| ExitCode::SUCCESS)

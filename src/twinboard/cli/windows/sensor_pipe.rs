@@ -4,23 +4,26 @@
 //! An input line such as `{"sensor_2": false}` becomes a `Command::Set` for each sensor in it. The
 //! program reports all changes in its trace, also those that arrive over MQTT. A thread collects
 //! the changes that belong together, and then prints the states as one line of the same form.
+//! For the status of a service, that line also marks each state that is not current.
 
-use std::io::{self, IsTerminal};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::Context;
-use crossbeam_channel::{Receiver, Sender, after, never, select, unbounded};
+use crossbeam_channel::{Receiver, Sender, after, never, select, tick, unbounded};
+use parking_lot::Mutex;
 use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_execution::trace::{Entry, EntryHandler, Event};
 use twinboard_execution::world::request::Request;
 use twinboard_messaging::program::sensors::Sensor;
+use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
 use twinboard_messaging::program::sensors::lines::SensorLines;
-use twinboard_messaging::program::{self, SensorName};
+use twinboard_messaging::program::{self, SensorName, Setup};
 use twinboard_messaging::text::joined;
 
+use super::readings::Readings;
+use super::status_log::{Trust, TrustBySensor};
 use crate::cli::process::output::{self, errln};
 use crate::cli::script::step_input::read_lines;
 
@@ -30,9 +33,12 @@ const SAME_MESSAGE: Duration = Duration::from_millis(10);
 const ANSWER_LIMIT: Duration = Duration::from_secs(5);
 /// How long a script may take to print the first value of each sensor.
 const FIRST_VALUES_LIMIT: Duration = Duration::from_secs(10);
-/// The service of a real machine sets this variable if a script reads the pins. Any other input may
-/// be silent on purpose.
+/// The service of a real machine sets this variable if a script reads the pins.
 const HAS_PIN_SCRIPT: &str = "TWINBOARD_HAS_PIN_SCRIPT";
+/// It sets this one if the output becomes the line "Status" of `systemctl status`.
+const PRINTS_STATUS: &str = "TWINBOARD_PRINTS_STATUS";
+/// The status is repeated so often. If it stays away, `run-program.sh` knows that the program hangs.
+const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct SensorPipe {
     program: NodeName,
@@ -43,10 +49,13 @@ pub(super) struct SensorPipe {
     /// The sensors of the last input line that the program has not set yet. The next line is read
     /// only when none is left.
     pending: Vec<SensorName>,
-    /// The keys of the sensors for which the input has had no value yet.
-    unnamed: Vec<String>,
-    /// Set until a script for the pins has printed all of them.
-    pub(super) withholds_heartbeats: Arc<AtomicBool>,
+    sensors: Arc<[Sensor]>,
+    readings: Readings,
+    /// What the program knows of the readings. A sensor leaves it only after its value is set.
+    pub(super) unread: Arc<Mutex<UnreadSensors>>,
+    /// The status log keeps this current.
+    pub(super) trust: Arc<Mutex<TrustBySensor>>,
+    prints_status: bool,
     line_number: u64,
     /// Whether somebody still reads the standard output.
     has_reader: bool,
@@ -54,7 +63,7 @@ pub(super) struct SensorPipe {
 
 impl SensorPipe {
     /// Returns the pipe, and a handler that must get all entries of the program's trace.
-    pub(super) fn new(program: NodeName, sensors: &[Sensor]) -> (Self, EntryHandler) {
+    pub(super) fn new(program: NodeName, setup: &Setup, has_window: bool) -> (Self, EntryHandler) {
         let (sender, entries) = unbounded();
         let handler = move |entry: &Arc<Entry>| {
             let is_wanted = matches!(
@@ -65,18 +74,19 @@ impl SensorPipe {
                 tracing::debug!("the states are no longer printed");
             }
         };
-        let lines = SensorLines::new(sensors);
-        let inputs = sensors.iter().filter(|sensor| sensor.fits_pin());
-        let unnamed: Vec<_> = inputs.map(|sensor| sensor.key_in_lines(sensors)).collect();
-        let awaits_pins = std::env::var_os(HAS_PIN_SCRIPT).is_some() && !unnamed.is_empty();
+        let lines = SensorLines::new(&setup.sensors);
+        let readings = Readings::new(setup, has_window, std::env::var_os(HAS_PIN_SCRIPT).is_some());
         let pipe = Self {
             program,
             lines,
             entries,
             changed_at: None,
             pending: Vec::new(),
-            unnamed,
-            withholds_heartbeats: Arc::new(AtomicBool::new(awaits_pins)),
+            sensors: Arc::clone(&setup.sensors),
+            unread: Arc::new(Mutex::new(readings.unread())),
+            readings,
+            trust: Arc::default(),
+            prints_status: std::env::var_os(PRINTS_STATUS).is_some(),
             line_number: 0,
             has_reader: true,
         };
@@ -86,18 +96,21 @@ impl SensorPipe {
     /// Starts the thread, which ends when the handler from [`Self::new`] is dropped.
     pub(super) fn start(self, world: Sender<Request>, reads_input: bool) -> anyhow::Result<()> {
         let input = if reads_input { read_lines()? } else { never() };
-        let has_script = reads_input && !io::stdin().is_terminal();
         let thread = thread::Builder::new().name("sensors".to_owned());
-        thread
-            .spawn(move || self.run(input, has_script, &world))
-            .context("a thread cannot be started")?;
+        thread.spawn(move || self.run(input, &world)).context("a thread cannot be started")?;
         Ok(())
     }
 
-    fn run(mut self, mut input: Receiver<String>, has_script: bool, world: &Sender<Request>) {
-        let first_values_due = if has_script { after(FIRST_VALUES_LIMIT) } else { never() };
+    fn run(mut self, mut input: Receiver<String>, world: &Sender<Request>) {
+        let first_values_due = after(FIRST_VALUES_LIMIT);
+        let status_due = if self.prints_status { tick(STATUS_INTERVAL) } else { never() };
         loop {
-            let next_line = if self.pending.is_empty() { input.clone() } else { never() };
+            let (next_line, next_status) = if self.pending.is_empty() {
+                *self.unread.lock() = self.readings.unread();
+                (input.clone(), status_due.clone())
+            } else {
+                (never(), never())
+            };
             let timeout = match self.changed_at {
                 Some(_) => after(SAME_MESSAGE),
                 None if self.pending.is_empty() => never(),
@@ -114,10 +127,12 @@ impl SensorPipe {
                     self.end_input();
                     input = never();
                 },
-                recv(first_values_due) -> _ => self.warn_of_unnamed(),
+                recv(first_values_due) -> _ => self.warn_of_missing(),
+                recv(next_status) -> _ => self.print(),
                 recv(timeout) -> _ => {
                     if self.changed_at.is_none() {
                         self.pending.clear();
+                        self.readings.forget();
                         self.refuse("the program is not running");
                     }
                     self.print_if_changed();
@@ -127,24 +142,21 @@ impl SensorPipe {
     }
 
     fn end_input(&mut self) {
-        self.unnamed.clear();
+        self.readings.forget();
         if self.lines.has_own_sensors() {
             errln!("The input has ended, so it no longer sets the sensors of {}.", self.program);
         }
     }
 
     /// A script that prints only changes hides a pin that has failed before its start.
-    fn warn_of_unnamed(&self) {
-        if !self.unnamed.is_empty() {
-            let effect = if self.withholds_heartbeats.load(Ordering::Relaxed) {
-                "sends no heartbeat"
-            } else {
-                "may show an old state"
-            };
+    fn warn_of_missing(&self) {
+        let missing = self.sensors.iter().filter(|sensor| self.readings.is_missing(&sensor.name));
+        let keys: Vec<_> = missing.map(|sensor| sensor.key_in_lines(&self.sensors)).collect();
+        if !keys.is_empty() {
             errln!(
-                "warning: the input has no value for {} yet, so {} {effect}. A script must print \
-                 each sensor at its start, and flush its lines.",
-                joined(&self.unnamed, "and"),
+                "warning: the input has no value for {} yet, so {} may show an old state. A script \
+                 must print each sensor at its start, flush its lines, and keep running.",
+                joined(&keys, "and"),
                 self.program
             );
         }
@@ -175,10 +187,32 @@ impl SensorPipe {
     }
 
     fn print_if_changed(&mut self) {
-        if self.changed_at.take().is_none() || !self.has_reader {
+        if self.changed_at.take().is_some() {
+            self.print();
+        }
+    }
+
+    fn status(&self) -> String {
+        let unread = self.unread.lock().names.clone();
+        let trust = self.trust.lock();
+        self.lines.write_with_doubts(|sensor| {
+            if sensor.is_own() {
+                return unread.contains(&sensor.name).then_some("not read");
+            }
+            match trust.get(&sensor.name) {
+                Some(Trust::UpToDate) => None,
+                Some(Trust::OutOfDate) => Some("out of date"),
+                Some(Trust::NotConfirmed) | None => Some("not confirmed"),
+            }
+        })
+    }
+
+    fn print(&mut self) {
+        if !self.has_reader {
             return;
         }
-        self.has_reader = output::out_to_reader(format!("{}\n", self.lines.write()).as_bytes());
+        let line = if self.prints_status { self.status() } else { self.lines.write() };
+        self.has_reader = output::out_to_reader(format!("{line}\n").as_bytes());
         if !self.has_reader {
             errln!(
                 "twinboard: the reader of the output has ended, so the states are no longer printed"
@@ -195,12 +229,12 @@ impl SensorPipe {
         }
         let request = match self.lines.read(line) {
             Ok(request) => request,
-            Err(why) => return self.refuse(&why),
+            Err(why) => {
+                self.readings.forget();
+                return self.refuse(&why);
+            }
         };
-        self.unnamed.retain(|key| !request.named.contains(key));
-        if self.unnamed.is_empty() {
-            self.withholds_heartbeats.store(false, Ordering::Relaxed);
-        }
+        self.readings.note_line(&request);
         if !request.foreign.is_empty() {
             self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
         }

@@ -1,21 +1,38 @@
 //! The log of a program without a window: the state of its connection, and which of its states can
 //! be trusted. Each has a line when it changes.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 use twinboard_execution::world::snapshot::{ProgramView, Snapshot};
 use twinboard_messaging::program::sensor::Liveness;
-use twinboard_messaging::program::{ConnectionState, ProgramState, SensorState};
+use twinboard_messaging::program::{ConnectionState, ProgramState, SensorName};
 use twinboard_messaging::text::visible;
+
+/// Whether the state of another board's sensor is current.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trust {
+    OutOfDate,
+    NotConfirmed,
+    UpToDate,
+}
+
+/// It lacks the sensors that are unknown, or for which the program expects no heartbeats.
+pub(super) type TrustBySensor = BTreeMap<SensorName, Trust>;
 
 pub(super) struct StatusLog {
     /// The address of the program's broker.
     address: String,
     /// The last lines about the connection and about the states.
     logged: [Option<String>; 2],
+    /// What the last line says, for the status of a service.
+    trust: Arc<Mutex<TrustBySensor>>,
 }
 
 impl StatusLog {
-    pub(super) fn new(address: String) -> Self {
-        Self { address, logged: [None, None] }
+    pub(super) fn new(address: String, trust: Arc<Mutex<TrustBySensor>>) -> Self {
+        Self { address, logged: [None, None], trust }
     }
 
     /// The new lines. Each continues the name of the program.
@@ -34,10 +51,19 @@ impl StatusLog {
             None => self.connection_line(program),
         };
         let crossings = snapshot.crossings();
-        let is_old = |sensor: &SensorState| {
-            takeovers.is_some() || crossings.old_since(program, sensor).is_some()
-        };
-        let states = states_line(&program.state, is_old);
+        let mut trust = TrustBySensor::new();
+        for sensor in &program.state.remote_sensors {
+            let is_old = takeovers.is_some() || crossings.old_since(program, sensor).is_some();
+            let of_sensor = match sensor.liveness() {
+                Liveness::NotWatched => continue,
+                Liveness::Alive if !is_old => Trust::UpToDate,
+                Liveness::NotConfirmed if !is_old => Trust::NotConfirmed,
+                _ => Trust::OutOfDate,
+            };
+            trust.insert(sensor.name.clone(), of_sensor);
+        }
+        let states = states_line(&program.state, &trust);
+        *self.trust.lock() = trust;
         let mut changes = Vec::new();
         for (logged, line) in self.logged.iter_mut().zip([connection, states]) {
             if *logged != line {
@@ -72,17 +98,16 @@ impl StatusLog {
 }
 
 /// `None` if the program expects no heartbeats, or has no states of other boards.
-fn states_line(state: &ProgramState, is_old: impl Fn(&SensorState) -> bool) -> Option<String> {
-    let old =
-        state.list_remote(|sensor| sensor.liveness() != Liveness::NotWatched && is_old(sensor));
-    let others =
-        |liveness| state.list_remote(|sensor| sensor.liveness() == liveness && !is_old(sensor));
-    let parts = [
-        old.map(|names| format!("{names} may be out of date")),
-        others(Liveness::NotConfirmed)
-            .map(|names| format!("{names} not confirmed (no heartbeat yet)")),
-        others(Liveness::Alive).map(|names| format!("{names} up to date")),
-    ];
-    let parts: Vec<_> = parts.into_iter().flatten().collect();
+fn states_line(state: &ProgramState, trust: &TrustBySensor) -> Option<String> {
+    let mut parts = Vec::new();
+    for (level, words) in [
+        (Trust::OutOfDate, "may be out of date"),
+        (Trust::NotConfirmed, "not confirmed"),
+        (Trust::UpToDate, "up to date"),
+    ] {
+        if let Some(names) = state.list_remote(|sensor| trust.get(&sensor.name) == Some(&level)) {
+            parts.push(format!("{names} {words}"));
+        }
+    }
     if parts.is_empty() { None } else { Some(format!("reports: {}", parts.join("; "))) }
 }

@@ -391,8 +391,7 @@ fn builtin_run(scenario: &str, mode: Mode) -> Result<RunSpec, String> {
         let folder = Folder::builtin_lesson(scenario).ok_or_else(unknown)?;
         return Ok(lesson::run(folder));
     }
-    Ok(RunSpec::new(Folder::builtin(scenario).ok_or_else(unknown)?, RunSpec::WINDOW_SEED)
-        .with_steps(Vec::new()))
+    Ok(RunSpec::new(Folder::builtin(scenario).ok_or_else(unknown)?, 0).with_steps(Vec::new()))
 }
 
 /// The folder with these files.

@@ -12,7 +12,8 @@ use twinboard_messaging::broker::{BridgeSettings, Settings};
 use twinboard_messaging::mqtt::heartbeat_topic::TOPICS;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 use twinboard_messaging::program::SensorName;
-use twinboard_messaging::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT};
+use twinboard_messaging::program::sensors::Sensor;
+use twinboard_messaging::program::sensors::heartbeat::{CONFIRMED_BY, HEARTBEAT, HEARTBEAT_STATES};
 
 use super::{Machine, programs};
 use crate::conf::mosquitto::rule_line;
@@ -22,8 +23,11 @@ use crate::conf::scenario::Program;
 pub(super) struct Plan {
     /// The topics of the heartbeats, by the programs that send them.
     senders: BTreeMap<String, Topic>,
-    /// For each program, the heartbeats that it receives, with the sensors that they confirm.
-    receivers: BTreeMap<String, BTreeMap<Topic, BTreeSet<SensorName>>>,
+    /// For each program, its own sensors that others show.
+    reported: BTreeMap<String, BTreeSet<SensorName>>,
+    /// For each program, the heartbeats that it receives, with the sensors that they confirm, and
+    /// the name that each has at the sender.
+    receivers: BTreeMap<String, BTreeMap<Topic, BTreeMap<SensorName, SensorName>>>,
     /// The new `topic` lines of each bridge that carries a heartbeat, by its board and its name.
     rules: BTreeMap<(String, String), BTreeSet<String>>,
     /// By board and user, the lines that an ACL needs.
@@ -53,6 +57,8 @@ struct Way<'a> {
     /// The topic as it is published.
     published: &'a Topic,
     hops: Vec<Hop<'a>>,
+    /// The publisher's sensor that [`sources`] follows; none for a will.
+    sensor: Option<&'a Sensor>,
 }
 
 impl Way<'_> {
@@ -101,7 +107,8 @@ impl Plan {
                         &topic,
                     );
                     let topics = plan.receivers.entry(viewer.program.name.clone()).or_default();
-                    topics.entry(topic).or_default().insert(sensor.name.clone());
+                    let name_at_source = way.sensor.unwrap_or(sensor).name.clone();
+                    topics.entry(topic).or_default().insert(sensor.name.clone(), name_at_source);
                 }
             }
         }
@@ -109,10 +116,13 @@ impl Plan {
     }
 
     /// Lets a publisher's heartbeat take this way. Returns its topic at the end.
-    fn send(&mut self, Way { publisher, hops, .. }: &Way<'_>) -> Option<Topic> {
+    fn send(&mut self, Way { publisher, hops, sensor, .. }: &Way<'_>) -> Option<Topic> {
         let Program { name, link, .. } = publisher.program;
         let mut topic = Topic::parse(&format!("{TOPICS}{name}")).ok()?;
         self.senders.insert(name.clone(), topic.clone());
+        if let Some(own) = sensor.filter(|sensor| sensor.is_own()) {
+            self.reported.entry(name.clone()).or_default().insert(own.name.clone());
+        }
         self.allow(publisher.broker, link.username.as_ref(), "write", &topic);
         for &Hop { bridge, direction, from, to } in hops {
             let owner = if direction == Direction::Out { from } else { to };
@@ -145,11 +155,22 @@ impl Plan {
         if let Some(topic) = self.senders.get(&program.name) {
             keys.insert(HEARTBEAT.to_owned(), topic.as_str().into());
         }
+        if let Some(sensors) = self.reported.get(&program.name) {
+            keys.insert(
+                HEARTBEAT_STATES.to_owned(),
+                Value::Array(sensors.iter().map(written).collect()),
+            );
+        }
         if accepts_key(program, CONFIRMED_BY)
             && program.setup.sensors.iter().any(|sensor| !sensor.is_own())
         {
-            let value =
-                |name: &SensorName| name.number().map_or(Value::from(name.as_str()), Value::from);
+            let value = |(name, at_source): (&SensorName, &SensorName)| {
+                if name == at_source {
+                    written(name)
+                } else {
+                    Value::Array(vec![written(name), written(at_source)])
+                }
+            };
             let topics = self.receivers.get(&program.name).into_iter().flatten();
             let topics = topics.map(|(topic, sensors)| {
                 (topic.to_string(), Value::Array(sensors.iter().map(value).collect()))
@@ -187,6 +208,10 @@ fn may_queue_heartbeats(Settings { limits, bridges, .. }: &Settings) -> bool {
         || bridges.iter().any(|bridge| bridge.start == StartType::Lazy)
 }
 
+fn written(name: &SensorName) -> Value {
+    name.number().map_or(Value::from(name.as_str()), Value::from)
+}
+
 fn accepts_key(program: &Program, key: &str) -> bool {
     program.setup.kind.keys.contains(&key)
 }
@@ -222,7 +247,12 @@ fn ways<'a>(clients: &[Client<'a>], all_hops: &[Hop<'a>]) -> Ways<'a> {
                         next.push_back((hop.to, renamed, [&hops[..], &[*hop]].concat()));
                     }
                 }
-                ways.entry((broker, topic)).or_default().push(Way { publisher, published, hops });
+                ways.entry((broker, topic)).or_default().push(Way {
+                    publisher,
+                    published,
+                    hops,
+                    sensor: None,
+                });
             }
         }
     }
@@ -247,7 +277,8 @@ fn sources<'a>(ways: &Ways<'a>, mut viewer: Client<'a>, mut place: usize) -> Opt
         }
         let next_place = way.place_of(key);
         way.hops.extend(found.last().into_iter().flat_map(|later| &later.hops));
-        found.push(Way { hops: without_detours(way.hops), ..way });
+        let sensor = next_place.map(|place| &viewer.program.setup.sensors[place]);
+        found.push(Way { hops: without_detours(way.hops), sensor, ..way });
         let Some(next_place) = next_place else { break };
         place = next_place;
     }
@@ -380,6 +411,11 @@ mod tests {
         let files = Folder::of("test", files.into()).all_machine_files();
         let panel = lines(&files, "laptop/scenario.toml", "confirmed_by = ")[0]
             .replace("twinboard/heartbeat/", "");
-        assert_eq!(panel, r#"{ "garden" = ["far"], "house" = ["far", "near"] }"#);
+        assert_eq!(
+            panel,
+            r#"{ "garden" = [["far", "air"]], "house" = [["far", "outside"], ["near", "inside"]] }"#
+        );
+        let reported = lines(&files, "b/programs/scenario.toml", "heartbeat_states = ");
+        assert_eq!(reported, [r#"["air"]"#, r#"["inside"]"#]);
     }
 }

@@ -325,7 +325,8 @@ mod tests {
                     let in_lab = board.programs.iter().find(|in_lab| in_lab.name == name.as_str());
                     let in_lab = &in_lab.expect("a program of this board").setup;
                     let keys = program.setup.written_keys();
-                    let keys = keys.filter(|(key, _)| key != "heartbeat" && key != "confirmed_by");
+                    let keys = keys
+                        .filter(|(key, _)| !key.starts_with("heartbeat") && key != "confirmed_by");
                     assert!(keys.eq(in_lab.written_keys()), "{name}");
                     assert_eq!(program.setup.facts, in_lab.facts);
                     assert_eq!(program.setup.kind.name, in_lab.kind.name);

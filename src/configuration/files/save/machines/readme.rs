@@ -14,7 +14,7 @@ use super::scripts::{Installation, SERVICE_FOLDER};
 pub const README: &str = "machines/README.md";
 const TITLE: &str = "# Which file goes where";
 /// The last line. Its number grows when the files of a system change with a release.
-const EDITION: &str = "<!-- edition 4 -->";
+const EDITION: &str = "<!-- edition 5 -->";
 
 #[derive(Debug, Default)]
 pub(super) struct Readme {
@@ -91,6 +91,7 @@ impl fmt::Display for Readme {
         }
         write!(f, "\n{}", include_str!("templates/secrets.md"))?;
         if has_scripts {
+            write!(f, "\n{}", include_str!("templates/sd-card.md"))?;
             write!(f, "\n{}", include_str!("templates/way-back.md"))?;
             write!(f, "\n{}", include_str!("templates/earlier.md"))?;
         }
@@ -118,7 +119,7 @@ impl fmt::Display for Section {
             f,
             "Run this on that machine, in the folder `{board}`, as a user who may use `sudo`:"
         )?;
-        write!(f, "\n```sh\nbash install-broker.sh")?;
+        write!(f, "\n```sh\nbash install-broker.sh {board}")?;
         if !programs.is_empty() {
             write!(f, " &&\nbash install-services.sh {}", programs.join(" "))?;
         }

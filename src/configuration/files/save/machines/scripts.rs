@@ -14,6 +14,7 @@ const RUN_PROGRAM: &str = include_str!("templates/run-program.sh");
 /// How the files of a broker get to their places on its machine.
 #[derive(Debug)]
 pub(super) struct Installation {
+    pub board: String,
     /// The folder that its `mosquitto.conf` names for the other files. It ends with a slash.
     pub folder: String,
     /// Whether the machine has another broker, so that the one service cannot run them all.
@@ -55,6 +56,7 @@ impl Installation {
         let store = self.store.as_ref();
         let earlier_store = store.and_then(|store| store.earlier_path.as_deref());
         [
+            format!("board={}", quoted(&self.board)),
             format!("files=({})", files.join(" ")),
             format!("folder={}", quoted(&self.folder)),
             format!("config={}", quoted(&format!("{config_folder}mosquitto.conf"))),

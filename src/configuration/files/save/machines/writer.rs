@@ -105,6 +105,7 @@ impl<'a> Writer<'a> {
         let board = &machine.board.name;
         let has_other_acl = machine.acl_files().iter().any(|name| !files.contains_key(name));
         Some(Installation {
+            board: board.clone(),
             folder: self.security.path(board, ""),
             is_shared: self.is_shared(machine),
             store: self.default_store(machine),
@@ -361,6 +362,13 @@ impl<'a> Writer<'a> {
         if document.has("persistence") && !document.has("persistence_location") {
             let comment = "# The folder of Debian's package. Other systems may have another one.";
             lines.extend([comment.to_owned(), format!("persistence_location {PACKAGE_LOCATION}")]);
+        }
+        if document.has("autosave_on_changes") && !document.has("log_type") {
+            lines.push(
+                "# Without these lines, mosquitto logs each save, which wears an SD card."
+                    .to_owned(),
+            );
+            lines.extend(["error", "warning", "notice"].map(|kind| format!("log_type {kind}")));
         }
         if machine.gets_passwords {
             lines.push(format!("password_file {}", self.security.path(name, "passwords")));

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Gives mosquitto the files of this folder, and starts it. `uninstall.sh` brings the present files back.
+# Gives mosquitto the files of this folder, and starts it: bash install-broker.sh [BOARD]
+# `uninstall.sh` brings the present files back.
 if [ -z "${BASH_VERSION:-}" ]; then exec bash "$0" "$@"; fi
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -25,6 +26,16 @@ has_gone_back_by_hand() {
         ! sudo grep -qsxF -- "$(grep '^# .' mosquitto.conf)" "$config"
 }
 
+# Whether the installed broker has another title and another address. One of them may change when a system is edited.
+has_other_board() {
+    local pattern='^# The broker of (.*), at (.*)$' title address
+    sudo grep -qsxF -- "$config" "$list" || return
+    [[ $(head -n 1 mosquitto.conf) =~ $pattern ]] || return
+    title=${BASH_REMATCH[1]}
+    address=${BASH_REMATCH[2]}
+    [[ $(sudo head -n 1 "$config") =~ $pattern && ${BASH_REMATCH[1]} != "$title" && ${BASH_REMATCH[2]} != "$address" ]]
+}
+
 start_broker() {
     if "$has_other_brokers"; then
         sudo mosquitto -d -c "$config"
@@ -35,6 +46,10 @@ start_broker() {
     fi
 }
 
+if [ "${1:-$board}" != "$board" ]; then
+    echo "$PWD is the folder of $board, and not of $1. Copy the folder $1 to this machine." >&2
+    exit 1
+fi
 if ! PATH=$PATH:/usr/sbin command -v mosquitto >/dev/null; then
     echo "mosquitto is not installed. Run: sudo apt install mosquitto" >&2
     exit 1
@@ -45,6 +60,10 @@ for file in "${files[@]}"; do
         exit 1
     fi
 done
+if has_other_board; then
+    echo "$config is the broker of another board than $board. To replace it, first run: bash uninstall.sh" >&2
+    exit 1
+fi
 
 # Mosquitto writes its store when it stops.
 sudo systemctl stop mosquitto

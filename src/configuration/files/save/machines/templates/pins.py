@@ -11,7 +11,7 @@ import time
 from gpiozero import InputDevice  # type: ignore[import-untyped]
 
 # The pin of each sensor: its GPIO number, as `pinout` shows it, and not its place on the header.
-# Write None for a sensor that is not wired: it keeps its stored state.
+# Write None for a sensor that is not wired: its stored state is marked as not read.
 PINS: dict[str, int | None] = {}
 
 # With True, a closed contact is OK, and an open contact or a broken wire is KO.

@@ -24,9 +24,20 @@ fail() {
 
 show_states() {
     if [ -z "${NOTIFY_SOCKET:-}" ]; then exec cat; fi
-    while IFS= read -r states; do
+    local states shown=
+    while true; do
+        # The program repeats its line each second. `read` fails with 1 when the program has ended.
+        IFS= read -r -t 10 states
+        case $? in
+        0) ;;
+        1) return ;;
+        *) states="$name does not answer, so no state is known." ;;
+        esac
         # Of several waiting lines, only the last one matters.
-        if ! read -r -t 0; then set_status "$states"; fi
+        if [ "$states" != "$shown" ] && ! read -r -t 0; then
+            set_status "$states"
+            shown=$states
+        fi
     done
 }
 
@@ -48,7 +59,7 @@ find_script() {
         fail "$script is not executable. Run: chmod +x $script"
     elif [ -n "$script" ]; then
         echo "$name reads its pins with $script." >&2
-    elif [ -e "pins/$name.example.py" ] || [ -n "${others[0]:-}" ]; then
+    elif [ -e "pins/$name.example.py" ]; then
         echo "$name reads no pins, because there is no file pins/$name.py.${others[0]:+ It does not use ${others[*]}.}" >&2
     fi
 }
@@ -68,8 +79,10 @@ read_pins() {
 # The subshell that runs this function becomes the program.
 become_program() {
     local id=$BASHPID
-    # With this variable, it sends no heartbeat until the script has printed each sensor.
+    # With this variable, it expects the script to print each OK/KO sensor.
     if [ -n "$script" ]; then export TWINBOARD_HAS_PIN_SCRIPT=1; fi
+    # With this one, its output marks the states that are not current.
+    if [ -n "${NOTIFY_SOCKET:-}" ]; then export TWINBOARD_PRINTS_STATUS=1; fi
     exec "$twinboard" ./programs --program "$name" < <(read_pins "$id" </dev/null) > >(show_states)
 }
 
