@@ -26,11 +26,7 @@ mod new_board;
 mod node;
 pub(crate) mod program;
 mod reading;
-mod save_check;
-mod save_dialog;
 mod saving;
-#[cfg(test)]
-mod saving_tests;
 mod sensors;
 mod suggestion;
 mod switches;

@@ -1,6 +1,6 @@
 //! The dialog of *Save as…* and *Real machines…*. It asks for a new folder, and for the addresses,
 //! passwords and TLS of the real machines, and shows the findings in the resulting files. It writes
-//! nothing: `saving.rs` does that.
+//! nothing: `mod.rs` does that.
 
 use egui::{Key, Label, Ui};
 use lucide_icons::Icon;

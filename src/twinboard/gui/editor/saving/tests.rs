@@ -15,7 +15,7 @@ use twinboard_configuration::files::save::in_place;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use super::*;
-use crate::gui::context::outbox::Outbox;
+use crate::gui::editor::{Disk, Source, Step};
 
 /// The user's `mosquitto.conf`. Its comment, line ends, TLS and passwords must survive a save.
 const MAIN: &str = "# Mine\r\nlistener 8883 10.0.0.7\r\ncertfile /etc/a.crt\r\n\

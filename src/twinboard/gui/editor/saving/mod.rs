@@ -5,6 +5,11 @@
 //! The user is asked before files are saved that cannot start, and before the change of another
 //! program is overwritten.
 
+mod save_check;
+mod save_dialog;
+#[cfg(test)]
+mod tests;
+
 use std::path::{Path, PathBuf};
 
 use egui::{Label, Ui};
@@ -18,9 +23,9 @@ use twinboard_configuration::files::save::origin::Origin;
 use twinboard_execution::world::request::LiveRequest;
 use twinboard_messaging::text::{path_argument, shell_word};
 
+use self::save_dialog::Dialog;
 use super::files::{Files, Message};
 use super::keeper::NewData;
-use super::save_dialog::Dialog;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
@@ -39,9 +44,9 @@ pub(crate) struct Saving {
     before_mistakes: Option<Folder>,
     /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.
     place: Option<PathBuf>,
-    pub(super) dialog: Option<Dialog>,
+    dialog: Option<Dialog>,
     /// A save that waits for the user's answer, and the names of the files that another program has changed meanwhile.
-    pub(super) conflict: Option<(Transaction, Vec<String>)>,
+    conflict: Option<(Transaction, Vec<String>)>,
     /// Why the files cannot start, while the user is asked whether to save them anyway.
     mistakes: Option<String>,
 }
@@ -220,7 +225,7 @@ impl Saving {
     }
 
     /// Writes the changes, and leaves a message or an error in `files`.
-    pub(super) fn write(&mut self, changes: &Transaction, files: &mut Files) {
+    fn write(&mut self, changes: &Transaction, files: &mut Files) {
         let texts: Vec<_> = changes.changed().collect();
         let has_same_files = changes.old.keys().eq(changes.new.keys());
         let written = changes.check().and_then(|()| match texts[..] {
@@ -320,7 +325,7 @@ impl Saving {
     }
 
     /// Saves the system with the answers of the dialog.
-    pub(super) fn finish(
+    fn finish(
         &mut self,
         dialog: &mut Dialog,
         files: &mut Files,
