@@ -8,6 +8,8 @@ use crate::common::process::{Process, free_port};
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
 const SAVES: &str = "persistence true\nautosave_on_changes true\nautosave_interval 1\n";
+/// Only a main file can have this line, because mosquitto refuses a second one.
+const LOCATION: &str = "persistence_location ./\n";
 
 fn text(folder: &Path, file: &str) -> String {
     std::fs::read_to_string(folder.join(file)).expect("a file")
@@ -181,12 +183,14 @@ fn the_retain_flag_is_cleared_only_for_a_broker_that_is_certain_to_refuse_it() {
 fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
     let service = "pid_file /run/mosquitto/mosquitto.pid\n";
 
-    let other =
-        ("b.conf", "listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n".to_owned());
+    let other = (
+        "b.conf",
+        format!("listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n{LOCATION}"),
+    );
     for (name, lines, more, added) in [
         ("a.conf", "", None, ""),
-        ("a.conf", "", Some(other), "persistence_file a.db\n"),
-        ("a.conf", "", Some(("mosquitto.db", "old".to_owned())), "persistence_file a.db\n"),
+        ("a.conf", LOCATION, Some(other), "persistence_file a.db\n"),
+        ("a.conf", LOCATION, Some(("mosquitto.db", "old".to_owned())), "persistence_file a.db\n"),
         ("a.conf", service, None, "persistence_location /var/lib/mosquitto/\n"),
         (
             "mosquitto.conf",
@@ -198,14 +202,22 @@ fn persistence_comes_with_the_folder_and_the_file_that_it_needs() {
         let files: Vec<_> = [(name, format!("{LOCAL}{lines}"))].into_iter().chain(more).collect();
         let (texts, said) = fixed(&files, &[]);
         assert_eq!(texts[0], format!("persistence true\n{added}{LOCAL}{lines}"), "{said}");
-        assert_eq!(said.contains("the working folder"), !added.contains("location"), "{said}");
+        assert_eq!(said.contains("the working folder"), lines.is_empty(), "{said}");
+    }
+}
+
+#[test]
+fn files_that_may_be_for_conf_d_get_no_other_store() {
+    for other in [OPEN.to_owned(), OPEN.replace("1883", "1884")] {
+        let files = [("pi1.conf", OPEN.to_owned()), ("pi2.conf", other)];
+        assert_only_advice(&files, "would hide the data");
     }
 }
 
 #[test]
 fn brokers_that_are_fixed_one_by_one_do_not_share_a_store() {
-    let other = LOCAL.replace("1883", "1884");
-    let folder = folder(&[("private.conf", LOCAL), ("public.conf", &other)]);
+    let main = format!("{LOCAL}{LOCATION}");
+    let folder = folder(&[("private.conf", &main), ("public.conf", &main.replace("1883", "1884"))]);
     for name in ["private", "public"] {
         let file = folder.path().join(format!("{name}.conf"));
         let mut check = Command::new(env!("CARGO_BIN_EXE_twinboard"));
@@ -231,7 +243,7 @@ fn persistence_is_only_advice_where_it_can_make_something_worse() {
         assert_only_advice(&[("a.conf", format!("{LOCAL}{lines}\n"))], reason);
     }
 
-    let sender = format!("{LOCAL}connection up\naddress localhost:1884\ntopic t out 1\n");
+    let sender = format!("{LOCAL}{LOCATION}connection up\naddress localhost:1884\ntopic t out 1\n");
     let receiver = format!("{}{SAVES}max_packet_size 200\n", LOCAL.replace("1883", "1884"));
     assert_only_advice(&[("a.conf", sender), ("b.conf", receiver)], "limits the size");
     let service = compose("2.1", &["./a.conf:/mosquitto/config/mosquitto.conf"]);
@@ -365,7 +377,8 @@ fn fix_changes_no_file_outside_the_folder() {
 
 #[test]
 fn fix_leaves_a_read_only_file_alone_and_changes_the_others() {
-    let root = folder(&[("a.conf", LOCAL), ("b.conf", &LOCAL.replace("1883", "1884"))]);
+    let main = format!("{LOCAL}{LOCATION}");
+    let root = folder(&[("a.conf", &main), ("b.conf", &main.replace("1883", "1884"))]);
     let mut permissions = root.path().join("a.conf").metadata().expect("a file").permissions();
     permissions.set_readonly(true);
     std::fs::set_permissions(root.path().join("a.conf"), permissions).expect("a mode");
@@ -374,7 +387,7 @@ fn fix_leaves_a_read_only_file_alone_and_changes_the_others() {
         &["a.conf is read-only", "Changed 1 file"],
         &[],
     );
-    assert_eq!(text(root.path(), "a.conf"), LOCAL);
+    assert_eq!(text(root.path(), "a.conf"), main);
 }
 
 #[test]

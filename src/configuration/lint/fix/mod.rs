@@ -304,6 +304,9 @@ impl Fix {
             Some(Location::NotFound) if adds_persistence => {
                 "; first create the folder in `persistence_location`"
             }
+            Some(Location::WorkingFolder) if self.names_store_file() => {
+                "; main files only, and a service needs `persistence_location /var/lib/mosquitto/`"
+            }
             Some(Location::WorkingFolder) if adds_persistence => {
                 "; a service's main file also needs `persistence_location /var/lib/mosquitto/`"
             }
@@ -316,6 +319,10 @@ impl Fix {
         }
         let new = self.new_findings(proof).words("then");
         format!("{words}{cost}{version}{location}{new}")
+    }
+
+    fn names_store_file(&self) -> bool {
+        self.changes.iter().any(|change| matches!(change, Change::Broker(_, BrokerOption::File(_))))
     }
 
     /// The word "verified", or else a harm that the other words of the advice do not name. Why else

@@ -18,7 +18,7 @@ use twinboard_messaging::mqtt::{Direction, QoS, Topic};
 use super::baseline::Baseline;
 use super::change::{Hazard, SafeKind, Safety};
 use super::preview::Counts;
-use super::{BrokerOption, Change, Edit, Fix, side_effects};
+use super::{Change, Edit, Fix, side_effects};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
 use crate::conf::mosquitto::Config;
@@ -52,6 +52,10 @@ pub enum Risk {
     Loop,
     #[error("{0} has no listener, so it may be a part of another config file")]
     MayBeIncluded(String),
+    #[error(
+        "{0} may be for a `conf.d`, where a `persistence_file` would hide the data that the broker has saved"
+    )]
+    HidesStore(String),
     #[error("`check` did not follow {0}")]
     NotFollowed(Place),
     #[error(
@@ -308,13 +312,13 @@ impl Baseline<'_> {
             return Some(Risk::SharedStore(other.clone()));
         }
         // A file that includes this one may have a plugin or a second `persistence_file`.
-        let names_file = fix
-            .changes
-            .iter()
-            .any(|change| matches!(change, Change::Broker(_, BrokerOption::File(_))));
+        let names_file = fix.names_store_file();
         let has_unread = |node: &Node| !node.conf.origins.unread.includes.is_empty();
         if site.may_be_included && (names_file || self.system.nodes.iter().any(has_unread)) {
             return Some(Risk::MayBeIncluded(conf.file.clone()));
+        }
+        if names_file && site.location == Location::WorkingFolder {
+            return Some(Risk::HidesStore(conf.file.clone()));
         }
         None
     }

@@ -23,7 +23,7 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
           30 minutes. A shorter `autosave_interval` loses less in a crash, but costs more writes. \
           Saving after each change writes its whole file each time, which wears out an SD card. \
           A plugin with `persist` in its file name counts as `persistence true`.\n\n\
-          With persistence, `--fix` also adds a `persistence_file` if the usual one is in use, and a \
+          With persistence, `--fix` also adds a `persistence_file` to a main file if the usual one is in use, and a \
           `persistence_location` to the main file of a container or a service. A path such as `etc/mosquitto` \
           shows a service; without one, the broker is assumed to start in a writable folder. Debian's main file \
           already has persistence. In its `conf.d`, a second `persistence_location` stops mosquitto, and with a \

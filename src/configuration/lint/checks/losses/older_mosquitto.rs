@@ -51,6 +51,16 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
             found.add_corrected(Severity::Note, conf.at(*line), what, (conf, correction));
         }
     }
+    for conf in confs(system).filter(|conf| conf.image().is_none()) {
+        if let Some(line) = conf.lines.options.get("max_keepalive")
+            && conf.settings.limits.max_keepalive_s < 10
+        {
+            let what =
+                stopping_old_mosquitto("mosquitto 2.0.11 refuses a `max_keepalive` below 10");
+            let fix = "write at least 10, or remove the line for no limit";
+            found.add(Severity::Note, conf.at(*line), what, fix);
+        }
+    }
     for link in links(system) {
         for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
             let what = stopping_old_mosquitto(&format!(
@@ -183,6 +193,9 @@ mod tests {
                  QoS 2 that were queued for a bridge",
         ];
         expect(&CHECK, text, expected);
+        let refused = "a.conf:1 note: mosquitto 2.0.11 refuses a `max_keepalive` below 10, and does not start";
+        expect(&CHECK, "max_keepalive 0\n", [refused]);
+        expect(&CHECK, "max_keepalive 10\n", [""; 0]);
         expect(&CHECK, "persistence true\nconnection a\naddress h\ntopic # in 1\n", [""; 0]);
     }
 }
