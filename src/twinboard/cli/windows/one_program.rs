@@ -156,7 +156,7 @@ impl Start<'_> {
         wait: impl FnOnce(&RunningWorld, Arc<Mutex<TrustBySensor>>) -> anyhow::Result<()>,
     ) -> anyhow::Result<ExitCode> {
         let Self { args, system, data, offset, changed, reads_input, has_window } = self;
-        let _lock = data.lock()?;
+        let _lock = data.lock_within(crate::cli::data::KILLED_PROCESS_TIMEOUT)?;
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = args.trace_files.open(&header, None, false)?;
         let (_, name, program) = system.programs().next().context("the program is missing")?;
