@@ -31,6 +31,14 @@ fn retain_flag(session: &Session, sent: &PublishPacket<'_>) -> RetainFlag {
     }
 }
 
+/// Whether all subscriptions that match a message were granted only after it had come.
+fn came_before_suback(session: &Session, message: &Message) -> bool {
+    let matching =
+        session.subscriptions.iter().filter(|(filter, _)| filter.matches(&message.topic));
+    let first_suback = matching.filter_map(|(_, subscription)| subscription.since).min();
+    !message.is_restored() && first_suback.is_some_and(|suback| message.routed_at() < suback)
+}
+
 impl Ledger {
     /// What a PUBLISH contains, and whether that is exact.
     pub(super) fn match_publish(
@@ -267,8 +275,8 @@ impl Ledger {
     }
 
     /// The first pending delivery with this content. The broker may not know a message that was cut
-    /// before its acknowledgement and that the publisher does not repeat. Then the next equal one
-    /// is taken, if the order allows it.
+    /// before its acknowledgement and that the publisher does not repeat, or it may have read
+    /// it before the SUBSCRIBE. Then the next equal one is taken, if the order allows it.
     fn find_pending(
         &self,
         session: &Session,
@@ -286,10 +294,12 @@ impl Ledger {
             let is_newest = retain || pending.len() > MAX_SEARCHED_DELIVERIES;
             return if is_newest { pending.last() } else { pending.first() }.copied();
         };
-        let doubtful = self.messages.get(first.0).filter(|message| self.is_given_up(message));
+        let is_doubtful =
+            |message: &Message| self.is_given_up(message) || came_before_suback(session, message);
+        let doubtful = self.messages.get(first.0).filter(|message| is_doubtful(message));
         let Some(doubtful) = doubtful else { return Some(first) };
         let is_sure = |delivery: &DeliveryKey| {
-            self.messages.get(delivery.0).is_some_and(|message| !self.is_given_up(message))
+            self.messages.get(delivery.0).is_some_and(|message| !is_doubtful(message))
         };
         let Some(next) = equal.find(is_sure) else { return Some(first) };
         let mut between = session
