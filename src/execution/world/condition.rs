@@ -130,7 +130,9 @@ fn reason(condition: &Condition, index: &SnapshotIndex<'_>) -> Option<String> {
             let reason = index.unsettled.get_or_init(|| unsettled_reason(index.snapshot));
             // An old verdict does not count the deliveries that have just begun.
             let live = index.snapshot.lab.live.as_ref();
-            if reason.is_none() && live.is_some_and(|live| live.has_unjudged_entries) {
+            if reason.is_none()
+                && live.is_some_and(|live| live.has_unjudged_entries || live.is_nats_storing)
+            {
                 return Some("packets are still passing".to_owned());
             }
             reason.clone()

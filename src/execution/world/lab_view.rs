@@ -93,6 +93,9 @@ pub struct LiveView {
     pub programs: BTreeMap<NodeName, CommandView>,
     /// Whether the trace is ahead of the verdict, which is renewed less often than the snapshots.
     pub has_unjudged_entries: bool,
+    /// Whether a cluster of nats-servers owes a publisher its PUBCOMP. It retains a message only just
+    /// before that, which can be long after PUBREC.
+    pub is_nats_storing: bool,
     /// What the sensors showed at the end of the lab's previous start.
     pub earlier_states: Arc<LastStates>,
     pub start_notes: Arc<[StartNote]>,

@@ -119,6 +119,20 @@ impl Ledger {
         })
     }
 
+    /// Whether a publisher waits for the end of a handshake that it has begun on its present
+    /// connection to this broker, and no dropped packet explains that.
+    #[cfg(any(feature = "live", test))]
+    pub(crate) fn is_accepting_message(&self, broker: &Endpoint) -> bool {
+        let Some(broker) = self.brokers.get(&self.broker_of(broker)) else { return false };
+        let open = broker.sessions.values().flat_map(|session| {
+            let unreleased = session.incoming.values().map(|incoming| &incoming.message);
+            unreleased.chain(session.released.values())
+        });
+        open.filter_map(|key| self.messages.get(*key)?.last_publish())
+            .filter_map(|publish| self.tracker().connection(publish.connection.number))
+            .any(|connection| !connection.dropped)
+    }
+
     /// Whether the publisher has released the id of a message that its broker had not saved. It
     /// must not send that PUBLISH again. [MQTT-4.3.3-1]
     pub(super) fn is_released_unsaved(&self, message: &Message) -> bool {

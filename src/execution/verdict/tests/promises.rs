@@ -58,6 +58,48 @@ fn a_message_that_does_not_arrive_is_lost() {
 }
 
 #[test]
+fn a_broker_is_accepting_a_message_until_its_pubcomp_or_the_end_of_the_connection() {
+    let mut trace = TestTrace::new();
+    let is_accepting = |trace: &TestTrace| trace.ledger.is_accepting_message(&board("one"));
+    let publisher = trace.persistent_client("pub");
+    trace.client_sends(publisher, &retained("a"));
+    trace.broker_sends(publisher, &Packet::PubRec(id(50).into()));
+    assert!(is_accepting(&trace));
+    trace.client_sends(publisher, &Packet::PubRel(id(50).into()));
+    assert!(is_accepting(&trace));
+    let mut cut = trace.clone();
+    cut.cut(publisher);
+    assert!(!is_accepting(&cut));
+    trace.broker_sends(publisher, &Packet::PubComp(id(50).into()));
+    assert!(!is_accepting(&trace));
+}
+
+/// The trace cannot show whether a broker has read a PUBLISH before or after a SUBSCRIBE.
+#[test]
+fn a_message_from_before_the_suback_does_not_take_the_packet_of_an_equal_one() {
+    let live = qos2_publish(50, "ok");
+    for first_copy in [None, Some(retained("ok")), Some(live)] {
+        let mut trace = TestTrace::new();
+        let subscriber = trace.persistent_client("sub");
+        let publisher = trace.persistent_client("pub");
+        let filters = vec![(Filter::parse("t").expect("a filter"), QoS::ExactlyOnce.into())];
+        trace.client_sends(subscriber, &Packet::Subscribe(Subscribe::new(id(1), filters)));
+        trace.client_sends(publisher, &retained("ok"));
+        trace.finish_publish(publisher, 50);
+        let granted = FilterAck::new(id(1), vec![Reason::GrantedQos2]);
+        trace.broker_sends(subscriber, &Packet::SubAck(granted));
+        if let Some(copy) = &first_copy {
+            trace.broker_sends(subscriber, copy);
+            trace.finish_delivery(subscriber, 50);
+        }
+        trace.publish(publisher, 2, "ok");
+        assert_eq!(trace.verdict().counts.lost, 1, "the second one is owed: {first_copy:?}");
+        trace.deliver(subscriber, 2, "ok");
+        assert_eq!(trace.breach_kinds(), [], "{first_copy:?}");
+    }
+}
+
+#[test]
 fn a_message_that_the_access_list_forbids_is_not_owed() {
     let (mut trace, subscriber, publisher) = TestTrace::new().with_clients();
     trace.client_sends(publisher, &qos2_publish(1, "secret"));

@@ -26,7 +26,7 @@ use super::host::{Host, LiveNode};
 use super::last_states::LastStatesFile;
 use super::waiting_counter::TallyState;
 use super::{World, WorldContext, probe};
-use crate::engine::RunningBroker;
+use crate::engine::{RunningBroker, nats};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::{LOST_AFTER, RetainedTopics, is_quiet};
@@ -184,6 +184,9 @@ impl WorldBackend for World {
                 broker.end(cleanly).await;
                 if had_run {
                     self.record_stop(index);
+                }
+                if had_run && cleanly {
+                    self.await_nats_leaders(index).await;
                 }
             }
             LiveNode::Program(program) => {
@@ -372,6 +375,28 @@ impl World {
         self.record_totals();
         let board = HostName::new(self.system.node(broker).name.as_str());
         self.record_now(Fact::Broker { board, change: StateChange::Stopped }.into());
+    }
+
+    /// Completes the stop of a node in a cluster of nats-servers, if the others have a majority.
+    async fn await_nats_leaders(&self, stopped: NodeIndex) {
+        if !self.nats_nodes.contains_key(&self.system.hosts[stopped.host].name) {
+            return;
+        }
+        let mut monitors = Vec::new();
+        let mut absent = 0;
+        for (index, host, _) in self.system.brokers() {
+            let Some(node) = self.nats_nodes.get(&host.name) else { continue };
+            if *self.run_state(index) == RunState::Running {
+                monitors.push(node.monitor);
+            } else if !node.spare {
+                absent += 1;
+            }
+        }
+        if monitors.len() > absent
+            && let Err(error) = nats::wait_for_leaders(&monitors).await
+        {
+            tracing::warn!(%error, "the other nats-servers may not have new leaders yet");
+        }
     }
 
     /// Asks each broker that can answer what it retains.

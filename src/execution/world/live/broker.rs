@@ -434,7 +434,8 @@ impl BrokerNode {
             own_executable: context.program_path,
             on_event: self.log_forwarder(context),
         };
-        let (process, address) = nats::start(start).await?;
+        let monitor = nodes.get(&self.host).map(|node| node.monitor);
+        let (process, address) = nats::start_with_monitor(start, monitor).await?;
         Ok((process, vec![address]))
     }
 
@@ -523,12 +524,14 @@ fn remote_target(address: &Address, broker: &Broker) -> Target {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NatsNode {
     address: SocketAddr,
+    /// Where it reports its state.
+    pub(super) monitor: SocketAddr,
     /// Whether it may never start. The others do not wait for it.
-    spare: bool,
+    pub(super) spare: bool,
 }
 
-/// Gives each nats-server that is a node of a cluster a private port for the other nodes. It keeps
-/// the port that it had in `old`.
+/// Gives each nats-server that is a node of a cluster its private ports. It keeps
+/// those that it had in `old`.
 ///
 /// # Errors
 /// If there is no free port.
@@ -540,13 +543,13 @@ pub(crate) fn nats_nodes(
         .brokers()
         .filter(|(.., broker)| broker.engine == Engine::Nats && broker.settings.cluster.is_some());
     let nodes: Vec<_> = nodes.map(|(_, host, _)| host).collect();
-    let ports = free_ports(nodes.len()).map_err(io::Error::other)?;
-    let node = |(host, port): (&Host, u16)| {
-        let new = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let address = old.get(&host.name).map_or(new, |old| old.address);
-        (host.name.clone(), NatsNode { address, spare: host.spare })
+    let ports = free_ports(2 * nodes.len()).map_err(io::Error::other)?;
+    let node = |(host, ports): (&Host, &[u16; 2])| {
+        let new = ports.map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        let [address, monitor] = old.get(&host.name).map_or(new, |old| [old.address, old.monitor]);
+        (host.name.clone(), NatsNode { address, monitor, spare: host.spare })
     };
-    Ok(nodes.into_iter().zip(ports).map(node).collect())
+    Ok(nodes.into_iter().zip(ports.as_chunks().0).map(node).collect())
 }
 
 /// A random number, different at each call.

@@ -153,7 +153,9 @@ impl World {
             let LiveNode::Broker(broker) = self.node(index) else { return None };
             Some((host.name.clone(), broker.ports.all()))
         });
+        let mut nats_nodes = self.nats_nodes.keys().cloned().map(Endpoint::Board);
         LiveView {
+            is_nats_storing: nats_nodes.any(|node| self.record.ledger.is_accepting_message(&node)),
             has_unjudged_entries: self.record.has_unjudged_entries(),
             ports: ports.collect(),
             http_answers: self
