@@ -69,6 +69,25 @@ fn the_offer_of_data_warns_of_unsaved_work_that_connects_to_the_outside() {
     user.lab().app.expect(&["That work changes a connection to the outside"]);
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs mosquitto 2.1, named by TWINBOARD_MOSQUITTO"]
+fn offers_also_warn_of_work_that_only_the_chosen_engine_can_run() {
+    let outside = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = outside.local_addr().expect("bound");
+    let on_mosquitto = |place| super::Step::Start { place, engine: "mosquitto", is_fresh: false };
+    let mut user = play(&[New(LAB), on_mosquitto(LAB), click("2")]);
+    // Twinboard's broker refuses the last line.
+    let bridge = format!("connection up\naddress {address}\ntopic x out\nbridge_require_ocsp true");
+    user.apply_text("all out 2", &format!("all out 2\n{bridge}"));
+    let warning = "That work changes a connection to the outside";
+    user.take_all(&[Quit, Copy { from: LAB, to: MINE }, Delete(LAB)]);
+    user.start(Vec::<String>::new());
+    user.lab().app.expect(&["Continue there", warning]);
+    user.take_all(&[Quit, on_mosquitto(MINE)]);
+    user.lab().app.expect(&["Use its data", warning]);
+}
+
 #[test]
 fn folders_whose_parent_has_moved_unnoticed_are_each_offered_their_own_data() {
     let first = [New(LAB), New(MINE), start(LAB), click("2"), Quit];
