@@ -34,6 +34,7 @@ use crate::world::backend::WorldBackend;
 use crate::world::record::WorldRecord;
 use crate::world::request::LiveRequest;
 use crate::world::snapshot::{BrokerCounts, RunState};
+use crate::world::tallies;
 
 /// How long a cable may take to report a packet after it has arrived.
 const CABLE_REPORT_TIME: Duration = Duration::from_millis(20);
@@ -122,7 +123,7 @@ impl WorldBackend for World {
             nats_nodes,
             folder,
             has_one_client,
-            withholds_heartbeats: &self.withholds_heartbeats,
+            unread_sensors: self.unread_sensors.as_ref(),
         };
         let Host { disk, nodes, .. } = &mut hosts[index.host];
         let node = system.node(index);
@@ -465,18 +466,8 @@ impl World {
 
     /// If the node is a counter: the running tallies that want its numbers from the same broker.
     fn tallies_of(&self, index: NodeIndex) -> Vec<TallyState> {
-        let counter = match &self.system.node(index).role {
-            system::Role::Program(program) if program.setup.can("published") => program,
-            _ => return Vec::new(),
-        };
-        let topics = &counter.setup.facts.publishes;
-        let tallies = self.system.programs().filter(|(.., tally)| {
-            let mut filters = tally.setup.facts.subscribes.iter();
-            tally.setup.can("counted")
-                && tally.target == counter.target
-                && filters.any(|(filter, _)| topics.iter().any(|(topic, _)| filter.matches(topic)))
-        });
-        tallies.filter_map(|(tally, ..)| Some(self.program_handle(tally)?.watch_state())).collect()
+        let tallies = tallies::of_counter(&self.system, index).into_iter();
+        tallies.filter_map(|tally| Some(self.program_handle(tally)?.watch_state())).collect()
     }
 
     /// Lets all cables to a node lead to where it listens now, or nowhere.

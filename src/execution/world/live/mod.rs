@@ -254,7 +254,7 @@ struct WorldContext<'a> {
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
-    withholds_heartbeats: &'a Option<Arc<Mutex<UnreadSensors>>>,
+    unread_sensors: Option<&'a Arc<Mutex<UnreadSensors>>>,
 }
 
 /// All state of the live world. The other files of this folder add methods to it.
@@ -284,7 +284,7 @@ struct World {
     /// The folder in which they run.
     folder: PathBuf,
     has_one_client: bool,
-    withholds_heartbeats: Option<Arc<Mutex<UnreadSensors>>>,
+    unread_sensors: Option<Arc<Mutex<UnreadSensors>>>,
     /// What the user has allowed to be executed.
     allowed: BTreeSet<Launch>,
     /// The nodes that start when the user allows what they execute.
@@ -353,7 +353,7 @@ impl World {
             commands: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
             has_one_client: lab.has_one_client,
-            withholds_heartbeats: lab.unread_sensors,
+            unread_sensors: lab.unread_sensors,
             allowed: BTreeSet::new(),
             awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),

@@ -136,7 +136,7 @@ impl ProgramNode {
             program: process,
             cable: self.cable.named.cable.clone(),
             address: joined(addresses, "or"),
-            unread_sensors: context.withholds_heartbeats.clone(),
+            unread_sensors: context.unread_sensors.cloned(),
             has_tls: brokers.any(|broker| broker.conf.origins.deployment.cafile.is_some()),
         })
     }

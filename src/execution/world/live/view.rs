@@ -92,9 +92,10 @@ impl World {
         };
         let Some(message) = packet.publish() else { return false };
         message.qos == QoS::AtMostOnce
-            && is_heartbeat(message.topic.as_str())
             && self.system.programs().any(|(_, name, program)| {
                 name == dialer
+                    && (is_heartbeat(message.topic.as_str())
+                        || program.setup.heartbeats.has_topic(&message.topic))
                     && program.setup.is_built_in()
                     && !self.system.remote_targets(program).is_empty()
             })
