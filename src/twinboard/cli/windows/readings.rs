@@ -1,5 +1,5 @@
 //! Tracks for which sensors the input of `twinboard --program` has a current value. Any other
-//! sensor has only a stored or a default state, which must not look like a reading.
+//! sensor has only a stored, default or simulated state, which must not look like a reading.
 
 use std::collections::BTreeSet;
 
@@ -17,6 +17,8 @@ pub(super) struct Readings {
     missing: BTreeSet<SensorName>,
     /// The inputs whose last value is null.
     unwired: BTreeSet<SensorName>,
+    /// The sensors that change by themselves, which also overwrites a reading.
+    simulated: BTreeSet<SensorName>,
 }
 
 impl Readings {
@@ -27,6 +29,9 @@ impl Readings {
             let has_other_source = has_window
                 || sensor.every.is_some()
                 || setup.command_topics.iter().any(|topic| topic.has(place));
+            if sensor.is_own() && sensor.every.is_some() {
+                readings.simulated.insert(sensor.name.clone());
+            }
             if is_pin {
                 readings.pins.insert(sensor.name.clone());
             }
@@ -61,7 +66,13 @@ impl Readings {
 
     pub(super) fn unread(&self) -> UnreadSensors {
         UnreadSensors {
-            names: &self.missing | &self.unwired,
+            names: self
+                .missing
+                .iter()
+                .chain(&self.unwired)
+                .chain(&self.simulated)
+                .cloned()
+                .collect(),
             awaits_script: !self.missing.is_disjoint(&self.pins),
         }
     }
@@ -75,14 +86,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sensor_needs_the_input_unless_something_else_sets_it() {
+    fn a_sensor_is_unread_unless_a_person_or_a_command_sets_it() {
         let keys = "
             sensors = [{ name = 'door' }, { name = 'air', range = [0, 9] }, { name = 'lamp' }, { name = 'blinker', every = 1 }]
             topics = [{ topic = 't', publish = true }, { topic = 'set', set = true, sensors = ['lamp'] }]";
         let setup = Setup::parse(&SENSORS, "hut", keys).expect("a program");
-        for (has_window, has_pin_script, expected) in
-            [(false, false, "air, door"), (false, true, "air, door, lamp"), (true, false, "")]
-        {
+        for (has_window, has_pin_script, expected) in [
+            (false, false, "air, blinker, door"),
+            (false, true, "air, blinker, door, lamp"),
+            (true, false, "blinker"),
+        ] {
             let unread = Readings::new(&setup, has_window, has_pin_script).unread();
             assert_eq!(list(&unread.names), expected);
         }
