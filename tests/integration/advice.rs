@@ -475,3 +475,12 @@ fn check_reports_a_standby_that_a_run_refuses() {
         }
     }
 }
+
+#[test]
+fn a_plugin_makes_no_other_line_an_ignored_one() {
+    for login in ["", "allow_anonymous false\n"] {
+        let conf = format!("listener 1883 127.0.0.1\n{login}plugin /x/auth.so\n");
+        let said = answer(&[("m.conf", &conf)], &["check"]);
+        assert_says(&said, &["plugin"], &["ignores this option"]);
+    }
+}

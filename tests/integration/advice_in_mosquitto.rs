@@ -62,7 +62,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 35] = [
+const CASES: [Case; 36] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -105,6 +105,11 @@ const CASES: [Case; 35] = [
         edge: "remote_username u\nremote_password p",
         new_hub: "password_file DIR/users",
         ..hub("refuses-all", "allow_anonymous false", "password_file")
+    },
+    Case {
+        // The listener comes after `per_listener_settings`, and its logins after the listener.
+        new_hub: "-listener\n-allow_anonymous\n-password_file\nlistener HUB 127.0.0.1\nallow_anonymous true\npassword_file DIR/users",
+        ..hub("mistake", "password_file DIR/users\nper_listener_settings true", "and move `allow_anonymous`")
     },
     hub("open-listener", "listener HUB", "listener HUB 127.0.0.1"),
 ];

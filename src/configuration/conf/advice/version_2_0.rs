@@ -87,7 +87,7 @@ fn for_anonymous_clients(line: usize, conf: &Config) -> Correction {
 pub(crate) fn separate_listeners(has_bug: bool) -> String {
     let price = if has_bug { format!(" (then {NO_OFFLINE_QUEUES})") } else { String::new() };
     format!(
-        "make `per_listener_settings true` the first line{price}, and repeat `allow_anonymous`, \
+        "make `per_listener_settings true` the first line{price}, and move `allow_anonymous`, \
          `password_file` and `acl_file` below each `listener`"
     )
 }

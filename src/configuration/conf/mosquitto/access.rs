@@ -387,8 +387,12 @@ impl AccessSection<'_> {
             } else {
                 None
             };
-            let note = self.refusal_of_all_clients(reader, only_at);
-            reader.config.notes.push(reader.mistake(&line, note));
+            let line =
+                reader.config.security_plugin_line().map_or(line, |number| reader.line(number));
+            let note = reader.mistake(&line, self.refusal_of_all_clients(reader, only_at));
+            if !reader.config.notes.contains(&note) {
+                reader.config.notes.push(note);
+            }
         }
         Access { allow_anonymous, users, acl }
     }

@@ -254,7 +254,7 @@ fn read_included(
     let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
         Mistake::new(unreadable(format_args!("the folder `{folder}`"), why))
-            .with_help("create the folder, or remove this line if it brings no logins and no ACL")
+            .with_help("create the folder, or remove this line if the broker needs nothing there")
     })?;
     names.retain(|name| Path::new(name).extension().is_some_and(|end| end == "conf"));
     names.sort_by_cached_key(|name| sort_key(name));
@@ -347,7 +347,7 @@ mod tests {
         }
         assert!(
             error.contains(
-                "help: create the folder, or remove this line if it brings no logins and no ACL"
+                "help: create the folder, or remove this line if the broker needs nothing there"
             ),
             "{error}"
         );

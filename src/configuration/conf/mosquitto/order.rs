@@ -108,7 +108,7 @@ impl<'a> Order<'a> {
             && let Some(first) = self.security
         {
             let what = format!("`{name}` comes after a security option, in {}", place(first));
-            let help = "make it the first line, and repeat `allow_anonymous`, `password_file` \
+            let help = "make it the first line, and move `allow_anonymous`, `password_file` \
                         and `acl_file` below each `listener`";
             remarks.push(Mistake::refused(what, help));
         } else if name == "per_listener_settings" && was_per_listener && !line.flag() {

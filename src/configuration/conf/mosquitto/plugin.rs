@@ -49,6 +49,11 @@ impl Plugin {
 }
 
 impl Config {
+    /// The line of the first plugin that may decide who can connect.
+    pub(super) fn security_plugin_line(&self) -> Option<usize> {
+        Some(self.origins.settings.plugins.iter().find(|plugin| !plugin.is_harmless())?.line)
+    }
+
     /// The line of a plugin that is made to save the broker's state, even if it is not active.
     pub(crate) fn persistence_plugin_line(&self) -> Option<usize> {
         Some(self.origins.settings.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
@@ -78,7 +83,7 @@ impl Config {
 
     /// Whether a plugin may decide who can connect.
     pub(crate) fn has_security_plugin(&self) -> bool {
-        self.origins.settings.plugins.iter().any(|plugin| !plugin.is_harmless())
+        self.security_plugin_line().is_some()
     }
 
     /// Why Twinboard's broker must not be reachable from the network with this file; none if it may
