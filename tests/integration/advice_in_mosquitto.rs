@@ -76,7 +76,7 @@ const CASES: [Case; 36] = [
     edge("misleading", "address 127.0.0.1 HUB", "address 127.0.0.1:HUB"),
     Case { hub: "retain_available false", ..edge("refused", "", "bridge_outgoing_retain false") },
     Case { hub: "max_qos 0", ..edge("refused", "topic t out 0", "notifications false") },
-    Case { hub: "max_keepalive 30", new_edge: "keepalive_interval 30", versions: &["2.0.21", "2.1"], ..edge("refused", "", "keepalive_interval") },
+    Case { hub: "max_keepalive 7200", new_edge: "keepalive_interval 30", versions: &["2.0.21", "2.1"], ..edge("refused", "keepalive_interval 9000", "`keepalive_interval` well below") },
     Case {
         hub: "allow_anonymous false\npassword_file DIR/users",
         new_edge: "remote_username u\nremote_password p",

@@ -107,8 +107,8 @@ impl Client {
             will: self.will.clone().map(Will::from),
             username: self.login.as_ref().map(|(user, _)| user.clone()),
             password: self.login.as_ref().map(|(_, password)| password.clone().into()),
-            // rumqttd refuses 0.
-            keep_alive_s: u16::MAX,
+            // rumqttd refuses 0, and mosquitto 2.0.21 may drop a client with its maximum at once.
+            keep_alive_s: 3600,
             ..Connect::unknown(self.level)
         })))?;
         let answer = connection.next(TIMEOUT)?;

@@ -69,7 +69,9 @@ fn find(system: &System, found: &mut Findings) {
             ) => ("notifications", write_no_state.as_str()),
             Some(Refusal::KeepAlive) => (
                 "keepalive_interval",
-                "give the bridge a `keepalive_interval` that is not above the remote broker's `max_keepalive`",
+                // At the limit, mosquitto's ring of deadlines wraps around, and it may drop the bridge
+                // at once. [mosquitto 2.0.21, `src/keepalive.c`]
+                "give the bridge a `keepalive_interval` well below the remote broker's `max_keepalive`",
             ),
             _ => (
                 "address",
