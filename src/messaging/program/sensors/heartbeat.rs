@@ -466,6 +466,35 @@ mod tests {
     }
 
     #[test]
+    fn changes_with_qos_0_are_merged_and_not_confirmed_until_the_broker_has_read_them() {
+        let keys = "qos = 0\nheartbeat = 'one'\nheartbeat_states = [1]";
+        let mut monitor = Running::new(&CARD1, keys);
+        monitor.program.set_unread(&UnreadSensors::default());
+        monitor.run(10, &[]);
+        let mut states = 0;
+        let mut awaited = Vec::new();
+        for _ in 0..5_000 {
+            for output in monitor.program.handle(monitor.now, Input::Toggle(1.into())) {
+                match output {
+                    Output::Publish(_, Message { qos: QoS::AtMostOnce, .. }) => states += 1,
+                    Output::Publish(token, _) => awaited.push(token),
+                    Output::Subscribe(_) => {}
+                }
+            }
+        }
+        assert_eq!(states, 100);
+        monitor.handle(Input::Toggle(2.into()));
+        let late = monitor.run(4, &[]).pop().expect("a heartbeat");
+        assert_eq!(late.payload, r#"{"changes":0,"states":{"1":null}}"#);
+
+        let last = monitor.handle(Input::Acknowledged(awaited[0])).remove(0);
+        assert_eq!(last.payload, r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#);
+        monitor.handle(Input::Acknowledged(awaited[1]));
+        let current = monitor.run(2, &[]).remove(0);
+        assert_eq!(current.payload, r#"{"changes":0,"states":{"1":true}}"#);
+    }
+
+    #[test]
     fn a_display_that_was_held_up_blames_nobody() {
         let mut display = Running::new(&DISPLAY, BOTH);
         display.run(1, &["one", "two"]);

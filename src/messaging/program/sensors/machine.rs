@@ -32,6 +32,7 @@ use super::heartbeat::{Heartbeats, UnreadSensors};
 use super::payload::{self, Unread};
 use super::read::ReadRules;
 use super::remote::Remote;
+use super::send_window::SendWindow;
 use super::values::next_value;
 use super::{SensorSettings, SensorTopic, Values};
 use crate::defect::{self, Defect};
@@ -44,9 +45,6 @@ use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Toke
 /// How many of its own payloads a board recognizes when they come back. Only one is on its way at a time; the rest are
 /// duplicates.
 const MAX_ECHOES: usize = 8;
-
-/// While so many publications of a real machine wait for the broker, its further changes are merged.
-const MAX_UNACKNOWLEDGED: usize = 100;
 
 /// A board with sensors.
 #[derive(Debug, Clone)]
@@ -72,8 +70,8 @@ pub struct Sensors {
     bridge: Option<bool>,
     /// The clicks that the broker has not acknowledged yet.
     clicks: Clicks,
-    /// The times of this connection's unacknowledged states. Only a real machine keeps them.
-    unacknowledged: BTreeMap<Token, Duration>,
+    /// Only a real machine fills it.
+    send_window: SendWindow,
     is_on_real_machine: bool,
     /// How many publications were made, without fences.
     published: u64,
@@ -148,7 +146,7 @@ impl Sensors {
             backlog: Backlog::Over,
             bridge: None,
             clicks: Clicks::default(),
-            unacknowledged: BTreeMap::new(),
+            send_window: SendWindow::default(),
             is_on_real_machine: false,
             published: 0,
             due: vec![None; settings.sensors.len()],
@@ -458,7 +456,7 @@ impl Sensors {
 
     /// The publications that are needed and allowed now.
     fn publications(&mut self, now: Duration) -> Vec<Output> {
-        if self.unacknowledged.len() >= MAX_UNACKNOWLEDGED {
+        if self.send_window.is_full() {
             return Vec::new();
         }
         let settings = Arc::clone(&self.settings);
@@ -486,8 +484,8 @@ impl Sensors {
             self.published += 1;
             let token = Token(self.published);
             self.clicks.published(token, |place| topic.has(place));
-            if self.is_on_real_machine && topic.qos > QoS::AtMostOnce {
-                self.unacknowledged.insert(token, now);
+            if self.is_on_real_machine {
+                self.send_window.note_state(now, token, topic.qos);
             }
             if state.echoes.len() == MAX_ECHOES {
                 state.echoes.pop_front();
@@ -497,7 +495,19 @@ impl Sensors {
             let SensorTopic { topic, qos, retain, .. } = topic.clone();
             outputs.push(Output::Publish(token, Message::new(topic, payload, qos, retain)));
         }
+        if self.send_window.needs_probe() {
+            outputs.push(self.probe(now));
+        }
         outputs
+    }
+
+    /// A probe for the [`SendWindow`]. It has the fence's topic, because each ACL must allow that.
+    fn probe(&mut self, now: Duration) -> Output {
+        self.published += 1;
+        let token = Token(self.published);
+        self.send_window.note_probe(now, token);
+        let topic = self.fence.topic.clone();
+        Output::Publish(token, Message::new(topic, "probe", QoS::AtLeastOnce, false))
     }
 
     /// Begins a connection: marks all topics for publication, and returns the SUBSCRIBE.
@@ -607,7 +617,7 @@ impl Program for Sensors {
             }
             Input::Disconnected { reason } => {
                 self.state.connection.set_offline(now, reason);
-                self.unacknowledged.clear();
+                self.send_window = SendWindow::default();
                 self.heartbeats.note_lost_connection();
                 self.has_current_states = false;
                 self.fence.reset();
@@ -625,14 +635,14 @@ impl Program for Sensors {
             }
             Input::Acknowledged(token) if Fence::is_token(token) => {}
             Input::Acknowledged(token) => {
-                self.unacknowledged.remove(&token);
+                self.send_window.acknowledge(token);
                 self.clicks.sent(token);
             }
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
             Input::Time => {
                 self.measure(now);
-                let waiting_since = self.unacknowledged.values().next().copied();
+                let waiting_since = self.send_window.waiting_since();
                 // Before the fence is back, its states may not be published yet.
                 if let Some(heartbeat) = self.heartbeats.tick(now, &self.values, waiting_since)
                     && self.fence.is_back

@@ -25,6 +25,7 @@ pub mod payload;
 pub mod preset;
 pub(super) mod read;
 mod remote;
+mod send_window;
 mod tile;
 pub(super) mod values;
 
