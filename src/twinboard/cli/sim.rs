@@ -23,12 +23,13 @@ use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::verdict::Verdict;
 use twinboard_execution::world::sim::World;
 
+use super::data::DataRoot;
 use super::process::long_run::LongRun;
 use super::process::output::{self, errln, outln};
 use super::process::terminal;
 use super::script::report_args::ReportArgs;
 use super::script::script_run::NotDone;
-use super::windows::SimWindows;
+use super::windows::{SimWindows, ask_and_restart};
 use super::{open, replay};
 use crate::cli::open::Scenario;
 
@@ -116,10 +117,13 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         );
     }
     let mut folder = sim.scenario.folder()?;
-    if sim.windows.windows
-        && let Some(status) = super::windows::ask_and_restart(&folder, &sim.scenario, &sim.engine)?
-    {
-        return Ok(status);
+    if sim.windows.windows {
+        let root = DataRoot::from_environment().ok();
+        if let Some(status) =
+            ask_and_restart(&folder, &sim.scenario, &sim.engine, root.as_ref(), &[])?
+        {
+            return Ok(status);
+        }
     }
     let system = open::system(&folder, &sim.engine, "lab")?;
     if folder.project.is_some() {

@@ -93,13 +93,14 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     #[cfg(target_os = "linux")]
     keep_freed_memory();
     let folder = windows.scenario.folder()?;
+    let root = windows.scenario_args.data_root()?;
+    let engines = &windows.scenario_args.engine;
     if let Some(status) =
-        ask_and_restart(&folder, &windows.scenario, &windows.scenario_args.engine)?
+        ask_and_restart(&folder, &windows.scenario, engines, Some(&root), &windows.variables())?
     {
         return Ok(status);
     }
     let (changed, ready) = repaint_callbacks();
-    let root = windows.scenario_args.data_root()?;
     let (lab, options) = windows.start(folder, root, open::program_path()?, offset, changed)?;
     let RunningWorld { snapshots, requests, .. } = &lab.world;
     signals::on_stop(quit(requests))?;
@@ -217,10 +218,14 @@ fn start_notes(opened: &Opened) -> Vec<StartNote> {
 /// Lets the user correct files that cannot start, or asks what they leave unclear, such as which
 /// broker a bridge's address means. Then it starts the program again, with the answers as options.
 /// Returns `None` if there is nothing to ask, and otherwise the exit status.
+///
+/// The user may open another system instead: `root` has the recent ones, and that system gets the `variables`.
 pub(super) fn ask_and_restart(
     folder: &Folder,
     scenario: &Scenario,
     engines: &[EngineOverride],
+    root: Option<&DataRoot>,
+    variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<Option<ExitCode>> {
     let mut program = process::Command::new(open::program_path()?);
     program.args(std::env::args_os().skip(1));
@@ -228,14 +233,20 @@ pub(super) fn ask_and_restart(
         engines: engines.to_vec(),
         ..gui::Source::new(folder.clone(), &open::host_name())
     };
-    if let Some(correction) = gui::Correction::needed_by(source) {
+    if let Some(mut correction) = gui::Correction::needed_by(source) {
         if let Err(mistakes) = open::system(folder, engines, &open::host_name()) {
             output::error(&mistakes);
         }
-        if !gui::correct(&folder.name, correction)? {
-            return Ok(Some(ExitCode::FAILURE));
-        }
-        return start_again(program).map(Some);
+        correction.offer(open::scenarios(root));
+        let status = match gui::correct(&folder.name, correction)? {
+            Some(gui::AfterCorrection::Start) => start_again(program)?,
+            Some(gui::AfterCorrection::OpenAnother(next, engine)) => {
+                let engine = engine.map(|engine| EngineOverride { board: None, engine });
+                open_next(&next, engine.as_slice(), variables)?
+            }
+            None => ExitCode::FAILURE,
+        };
+        return Ok(Some(status));
     }
     let Some(answers) = gui::ask(folder, &scenario.choices.choices()).transpose()? else {
         return Ok(None);

@@ -57,7 +57,7 @@ pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
 #[cfg(feature = "live")]
-pub(crate) use editor::correction::Correction;
+pub(crate) use editor::correction::{AfterCorrection, Correction};
 #[cfg(feature = "live")]
 pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NewData, NotStarted};
 pub use editor::{Disk, Source};

@@ -57,18 +57,18 @@ fn show_question(mut question: Question) -> Result<Option<Choices>, DisplayError
     Ok(answered.get().cloned())
 }
 
-/// Lets the user correct the system with this name. Returns whether its files are saved, and can start.
+/// Lets the user correct the system with this name. Returns nothing if the user closes the window.
 #[cfg(feature = "live")]
 pub(crate) fn correct(
     name: &str,
     mut correction: crate::gui::Correction,
-) -> Result<bool, DisplayError> {
-    let saved = Arc::new(OnceLock::new());
-    let result = Arc::clone(&saved);
+) -> Result<Option<crate::gui::AfterCorrection>, DisplayError> {
+    let chosen = Arc::new(OnceLock::new());
+    let result = Arc::clone(&chosen);
     let window =
         small_window().with_title(format!("Twinboard - {name}")).with_inner_size([880.0, 620.0]);
-    show(window, move |ui| correction.show(ui) && result.set(()).is_ok())?;
-    Ok(saved.get().is_some())
+    show(window, move |ui| correction.show(ui).is_some_and(|next| result.set(next).is_ok()))?;
+    Ok(chosen.get().cloned())
 }
 
 fn small_window() -> ViewportBuilder {

@@ -1,10 +1,12 @@
 //! Lets the user correct a saved system that cannot start: it shows the file with the first mistake,
-//! at that line. Nothing runs meanwhile, so the system's data and its drafts stay as they are.
+//! at that line. Nothing runs meanwhile, so the system's data and its drafts stay as they are. The
+//! user can also open another system instead.
 
 use std::path::PathBuf;
 
 use egui::{Align, CentralPanel, Frame, Key, Modifiers, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::paths::is_conf;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::folder::transaction::Transaction;
@@ -14,6 +16,7 @@ use twinboard_configuration::lint::{self, Finding};
 use twinboard_configuration::system::System;
 
 use super::{SCROLL_FRAMES, Source, text};
+use crate::gui::dialogs::chooser::{Choice, Chooser, Scenarios};
 use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::Button;
@@ -36,6 +39,16 @@ pub(crate) struct Correction {
     scroll_frames: u8,
     /// Why the files were not saved.
     error: Option<String>,
+    chooser: Chooser,
+}
+
+/// How the user leaves a [`Correction`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum AfterCorrection {
+    /// The corrected files are saved, and can start.
+    Start,
+    /// The files stay as they were. The engine is that of the chosen system, if it names one.
+    OpenAnother(Choice, Option<Engine>),
 }
 
 #[derive(Debug)]
@@ -77,12 +90,19 @@ impl Correction {
             shown: SCENARIO_FILE.to_owned(),
             scroll_frames: SCROLL_FRAMES,
             error: None,
+            chooser: Chooser::default(),
         };
         let mut names = correction.saved.keys();
         if let Some(name) = names.find(|name| !correction.findings_in(name).is_empty()) {
             correction.shown = name.clone();
         }
         Some(correction)
+    }
+
+    /// Lets the user open one of these systems instead.
+    pub(crate) fn offer(&mut self, scenarios: Scenarios) {
+        self.chooser.offer(scenarios);
+        self.chooser.offers_engines = true;
     }
 
     fn findings_in(&self, file: &str) -> Vec<Finding> {
@@ -92,18 +112,20 @@ impl Correction {
         all.filter(|finding| names.contains(&finding.file)).cloned().collect()
     }
 
-    /// Returns whether the corrected files are saved.
-    pub(crate) fn show(&mut self, ui: &mut Ui) -> bool {
+    pub(crate) fn show(&mut self, ui: &mut Ui) -> Option<AfterCorrection> {
         ui.heading("Correct this system to start it");
         self.show_file_choice(ui);
         let below = Panel::bottom("mistakes").frame(Frame::new()).show_separator_line(false);
         let saves = below.resizable(false).show(ui, |ui| self.show_result(ui)).inner;
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui));
-        if !saves || self.obstacle.is_some() {
-            return false;
+        if let Some(choice) = self.chooser.show(ui) {
+            return Some(AfterCorrection::OpenAnother(choice, self.chooser.chosen_engine.take()));
+        }
+        if !saves || self.obstacle.is_some() || dialog::is_open(ui) {
+            return None;
         }
         self.error = self.save().err().map(|why| format!("Not saved: {why}"));
-        self.error.is_none()
+        self.error.is_none().then_some(AfterCorrection::Start)
     }
 
     fn show_file_choice(&mut self, ui: &mut Ui) {
@@ -124,8 +146,8 @@ impl Correction {
         });
     }
 
-    /// Shows the mistakes and the button. Returns whether the user wants to save.
-    fn show_result(&self, ui: &mut Ui) -> bool {
+    /// Shows the mistakes and the buttons. Returns whether the user wants to save.
+    fn show_result(&mut self, ui: &mut Ui) -> bool {
         ui.add_space(space::S);
         let area = ScrollArea::vertical().auto_shrink([false, false]);
         area.min_scrolled_height(MISTAKES_HEIGHT).max_height(MISTAKES_HEIGHT).show(ui, |ui| {
@@ -139,9 +161,17 @@ impl Correction {
                 }
             }
         });
-        let save = Button::primary("Save and start").icon(Icon::Save);
-        save.enabled(self.obstacle.is_none()).clicked(ui)
-            || ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S))
+        let buttons = [
+            Button::primary("Save and start").icon(Icon::Save).enabled(self.obstacle.is_none()),
+            Button::new("Open another system…")
+                .icon(Icon::FolderOpen)
+                .hint("What you have typed here is not saved"),
+        ];
+        let [saves, opens] = ui.horizontal(|ui| buttons.map(|button| button.clicked(ui))).inner;
+        if opens {
+            self.chooser.open();
+        }
+        saves || ui.input_mut(|input| input.consume_key(Modifiers::COMMAND, Key::S))
     }
 
     fn show_text(&mut self, ui: &mut Ui) {
@@ -186,6 +216,7 @@ mod tests {
     use twinboard_configuration::files::folder::Folder;
 
     use super::*;
+    use crate::gui::app::test_app;
     use crate::gui::fixtures;
 
     /// The dual board with an included file, and with a long comment at the head of each file.
@@ -205,16 +236,20 @@ mod tests {
         Source::new(Folder::read(root.path()).expect("a folder"), "lab")
     }
 
-    /// The window, whose state is whether the system starts.
-    fn window(root: &TempDir) -> Harness<'static, bool> {
+    type Window = Harness<'static, Option<AfterCorrection>>;
+
+    fn window(root: &TempDir) -> Window {
         let mut correction = Correction::needed_by(source(root)).expect("a mistake");
-        let show = move |ui: &mut Ui, starts: &mut bool| *starts |= correction.show(ui);
-        let mut window = fixtures::harness(egui::vec2(800.0, 600.0)).build_ui_state(show, false);
+        correction.offer(test_app::scenarios());
+        let show = move |ui: &mut Ui, result: &mut Option<_>| {
+            *result = correction.show(ui).or(result.take());
+        };
+        let mut window = fixtures::harness(egui::vec2(800.0, 600.0)).build_ui_state(show, None);
         window.run_steps(8);
         window
     }
 
-    fn type_and_save(window: &mut Harness<'_, bool>, file: &str, text: &str) {
+    fn type_and_save(window: &mut Window, file: &str, text: &str) {
         window.get_by_label(&format!("Text of {file}")).focus();
         window.step();
         window.key_press_modifiers(Modifiers::COMMAND, Key::A);
@@ -245,10 +280,10 @@ mod tests {
             assert!((60.0..480.0).contains(&mark.top()), "{wrong} is out of sight: {mark:?}");
 
             type_and_save(&mut window, file, &format!("{broken}# Still wrong\n"));
-            assert!(!window.state(), "{wrong}");
+            assert_eq!(*window.state(), None, "{wrong}");
             assert_eq!(fs::read_to_string(&path).expect("a file"), broken);
             type_and_save(&mut window, file, &text);
-            assert!(window.state(), "{wrong}");
+            assert_eq!(*window.state(), Some(AfterCorrection::Start), "{wrong}");
             assert_eq!(fs::read_to_string(&path).expect("a file"), text);
         }
     }
@@ -263,6 +298,27 @@ mod tests {
         type_and_save(&mut window, "conf.d/more.conf", "# Ours\n");
         window.get_by_label_contains("another program has changed");
         assert_eq!(fs::read_to_string(&path).expect("a file"), "# Theirs\n");
+    }
+
+    #[test]
+    fn another_system_opens_without_a_correction() {
+        let root = dual_board();
+        let path = root.path().join("conf.d/more.conf");
+        fs::write(&path, "wrong\n").expect("written");
+        let mut window = window(&root);
+        window.get_by_label("Open another system…").click();
+        window.run_steps(4);
+        window.get_by_label("Folder to open").focus();
+        window.step();
+        window.event(egui::Event::Paste("counting".to_owned()));
+        window.step();
+        window.key_press(Key::Enter);
+        window.run_steps(2);
+        let Some(AfterCorrection::OpenAnother(choice, None)) = window.state() else {
+            panic!("{:?}", window.state());
+        };
+        assert_eq!(choice.scenario, "counting");
+        assert_eq!(fs::read_to_string(&path).expect("a file"), "wrong\n");
     }
 
     #[test]
