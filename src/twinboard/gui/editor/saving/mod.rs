@@ -103,21 +103,17 @@ impl Saving {
             self.saved.originals = None;
             files.source.folder.originals = None;
         }
-        if self.place.is_none()
-            && self.saved.originals.is_some()
-            && let Err(why) = files.system()
-        {
-            files.error = Some(format!(
-                "Not saved, because the real broker would not start with this file: {why}"
-            ));
-            return;
-        }
-        if action == SaveAction::Save
-            && self.place.is_some()
-            && let Some(why) = files.mistakes()
-        {
-            self.mistakes = Some(why);
-            return;
+        if let Some(why) = files.mistakes() {
+            if self.place.is_none() && self.saved.originals.is_some() {
+                files.error = Some(format!(
+                    "Not saved, because the real broker would not start with this file: {why}"
+                ));
+                return;
+            }
+            if self.place.is_some() && action == SaveAction::Save {
+                self.mistakes = Some(why);
+                return;
+            }
         }
         let folder = &mut files.source.folder;
         // A new board needs an address if the others have one.
