@@ -29,6 +29,11 @@ impl Clicks {
         }
     }
 
+    /// Such a message was published with QoS 0, so no acknowledgement will come.
+    pub(super) fn published_with_qos_0(&mut self, has: impl Fn(usize) -> bool) {
+        self.covered_by.retain(|sensor, _| !has(*sensor));
+    }
+
     /// The broker acknowledged the publication `token`.
     pub(super) fn sent(&mut self, token: Token) {
         self.covered_by.retain(|_, cover| cover.is_none_or(|cover| cover > token));

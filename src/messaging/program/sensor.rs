@@ -117,7 +117,7 @@ pub struct SensorState {
     pub text: Option<Arc<str>>,
     /// Where the state comes from, and when it came.
     pub origin: Option<(Origin, Duration)>,
-    /// Whether the last change is not acknowledged by the broker.
+    /// Whether the last change is not acknowledged by the broker, or with QoS 0 not published yet.
     pub unsent: bool,
     /// The board that it belongs to, if that is another one: "board 1".
     pub of: Option<Arc<str>>,

@@ -483,7 +483,11 @@ impl Sensors {
             }
             self.published += 1;
             let token = Token(self.published);
-            self.clicks.published(token, |place| topic.has(place));
+            if topic.qos == QoS::AtMostOnce {
+                self.clicks.published_with_qos_0(|place| topic.has(place));
+            } else {
+                self.clicks.published(token, |place| topic.has(place));
+            }
             if self.is_on_real_machine {
                 self.send_window.note_state(now, token, topic.qos);
             }

@@ -276,6 +276,16 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
 }
 
 #[test]
+fn a_click_with_qos_0_waits_only_for_a_connection() {
+    for (monitor, sensor) in [(CARD1, 1), (CARD2, 5)] {
+        let mut lab = lab_with(&[(monitor, Qos(QoS::AtMostOnce))], false);
+        assert!(window(lab.cut(monitor).click(monitor, sensor)).shows_part("not acknowledged"));
+        assert!(!window(lab.mend(monitor)).shows_part("not acknowledged"), "{monitor}");
+        assert!(!window(lab.click(monitor, sensor)).shows_part("not acknowledged"), "{monitor}");
+    }
+}
+
+#[test]
 fn a_disk_matters_only_when_its_broker_ends() {
     for is_used in BOTH {
         let mut lab = lab_with(&[("board2", Disk(false))], is_used);
