@@ -69,17 +69,11 @@ impl Account {
         (!self.uncounted.is_empty()).then(|| format!("{} are not counted", joined(kinds, "and")))
     }
 
-    /// For the account of one subscriber: a text such as "50 missed" for each of these outcomes that
-    /// a message has.
-    pub fn each_count_text(&self, outcomes: &[Outcome]) -> Vec<String> {
-        let mut parts = Vec::new();
-        for outcome in outcomes {
-            let count = self.count(*outcome);
-            if count > 0 {
-                parts.push(format!("{count} {}", outcome.words()));
-            }
-        }
-        parts
+    /// For the account of one subscriber: a number and its words, such as 50 and "missed", for each
+    /// of these outcomes that a message has.
+    pub fn each_count(&self, outcomes: &[Outcome]) -> Vec<(u64, &'static str)> {
+        let all = outcomes.iter().map(|outcome| (self.count(*outcome), outcome.words()));
+        all.filter(|(count, _)| *count > 0).collect()
     }
 }
 

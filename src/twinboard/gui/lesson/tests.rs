@@ -72,7 +72,10 @@ fn the_run_of_what_if_is_below_the_first_run() {
     );
     assert!(learner.painted().contains(&"First packet that differs"));
     learner.click_all(&["Play it on the map", "Skip", "Close"]);
-    assert!(learner.shows_part("Select Anna: 2 received, 10 missed"), "the first run is back");
+    assert!(
+        learner.shows_part("Select Anna: 2 received, 10 messages missed"),
+        "the first run is back"
+    );
 }
 
 #[test]

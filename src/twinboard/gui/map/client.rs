@@ -65,7 +65,7 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
     card.action = client.cut_or_mend(snapshot).map(CardAction::Client);
     card.lines.push(Line::Session(client.session_texts()));
     let account = snapshot.lab.account.of(|subscriber| subscriber.session == client.session);
-    card.exceptions = account.warnings().each_count_text(&Outcome::WARNINGS);
+    card.exceptions = account.warnings().each_count(&Outcome::WARNINGS);
     card.mark_mistakes(snapshot, |judged| judged.session == client.session);
     card
 }

@@ -45,7 +45,7 @@ pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
             texts: lines
                 .chain([node.state.0.clone()])
                 .chain(pending)
-                .chain(node.exceptions.clone())
+                .chain(node.exception_texts().into_iter().next())
                 .collect(),
             holdings: holdings.map(|holdings| (holdings.retained, holdings.pending.total)),
             queued: node.queued,

@@ -53,10 +53,13 @@ fn a_clean_bridge_leaves_the_displays_right_and_two_clicks_missed() {
     ]);
     let painted = app.painted();
     assert!(painted.iter().any(|it| it.contains("p to date") && it.contains('2')), "{painted:?}");
-    assert!(painted.contains(&"2 missed"), "{painted:?}");
+    assert!(painted.contains(&"2 missed"), "a narrow box has the short text: {painted:?}");
+    let mut wide = TestApp::sized(&lab.snapshot(), vec2(1920.0, 1080.0));
+    wide.frames(30);
+    assert!(wide.painted().contains(&"2 messages missed"), "{:?}", wide.painted());
 
     app.click("Dismiss the count");
-    app.expect(&["The displays are up to date", "Card 2 monitor: Connected, 2 missed"]);
+    app.expect(&["The displays are up to date", "Card 2 monitor: Connected, 2 messages missed"]);
     lab.execute(Command::FreshStart);
     assert_eq!(told(&mut lab), NOTHING);
     lab.cut("bridge_to_broker1").click("card1_monitor", 1).click("card1_monitor", 2);
@@ -220,7 +223,7 @@ fn jobs_that_a_stopped_worker_has_not_processed_are_not_called_none_lost() {
     let left = 200 - worker.state.shown.number("received").expect("a count");
     TestApp::new(&lab.act("worker", Action::Start).snapshot()).expect(&[
         &format!("Worker received {left} messages that it never processed"),
-        &format!("{left} never processed"),
+        &format!("{left} messages never processed"),
     ]);
 }
 
@@ -314,7 +317,8 @@ fn only_a_viewer_with_qos_0_that_leaves_properly_turns_nothing_yellow() {
         let mut app = window(publish(&mut lab, 3).console(&subscribe));
         assert_eq!(app.verdict_level(), level, "{options} {end:?}");
         if level == Level::Good {
-            assert!(!app.shows_part("3 missed") && !app.shows("Dismiss the count"));
+            assert!(!app.shows_part("3 missed") && !app.shows_part("Connected, 3 messages"));
+            assert!(!app.shows("Dismiss the count"));
             app.click("No failure*");
         }
         app.expect(&["missed 3 of 4 messages"]);

@@ -80,7 +80,8 @@ pub(super) fn check_numbers(cx: &ViewContext, missed: &Misses) -> Result<(), Str
         let own = missed.iter().filter(|(program, _)| {
             program.clone().is_some_and(|name| card.part == Selection::Node(name))
         });
-        ensure(sum(&text, &["# missed"]) == own.map(|(_, count)| count).sum::<u64>(), &text)?;
+        let shown = sum(&text, &["# message missed", "# messages missed"]);
+        ensure(shown == own.map(|(_, count)| count).sum::<u64>(), &text)?;
     }
     check_report(&VerdictReport::from(&*cx.verdict).text_with(account, None), missed)?;
 

@@ -59,8 +59,8 @@ pub(super) struct NodeCard {
     has_switches: bool,
     /// How many messages are queued for a program that is not running.
     pub queued: usize,
-    /// What a subscriber has not got exactly once: "2 missed" and "1 duplicated".
-    pub exceptions: Vec<String>,
+    /// How many messages a subscriber has not got exactly once, and how: `(2, "missed")`.
+    pub exceptions: Vec<(u64, &'static str)>,
     /// What a broker retains and has queued.
     pub holdings: Option<Holdings>,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
@@ -275,9 +275,9 @@ impl NodeCard {
             (words.to_owned(), level)
         };
         let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
-        self.exceptions = account.warnings().each_count_text(&Outcome::WARNINGS);
+        self.exceptions = account.warnings().each_count(&Outcome::WARNINGS);
         if let count @ 1.. = sources.cx.unprocessed(&program.name) {
-            self.exceptions.push(format!("{count} never processed"));
+            self.exceptions.push((count, "never processed"));
         }
         if let Some((texts, level)) = numbers_texts(sources.cx, program, &account) {
             if sources.abilities.can_publish && program.setup.can("publish") {

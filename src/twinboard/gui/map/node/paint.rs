@@ -11,6 +11,7 @@ use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command};
 use twinboard_execution::world::request::LiveRequest;
 use twinboard_execution::world::request::Request;
+use twinboard_messaging::text::counted;
 
 use super::{CardAction, Holdings, NodeCard, ShownSensor};
 use crate::gui::boards::sensor::SensorFace;
@@ -186,7 +187,7 @@ impl NodeCard {
         };
         let queued = self.queued_texts();
         let state = queued.first().or(numbers).unwrap_or(&self.state.0);
-        let state = self.with_exceptions(state).unwrap_or_else(|| state.clone());
+        let state = self.with_exceptions(state).into_iter().next().unwrap_or_else(|| state.clone());
         let response = canvas.select(&self.part, rect, Sense::click(), &self.name, &state);
         let fill = if self.runs { palette.card } else { palette.board };
         canvas.card(&self.part, rect, fill, response.hovered());
@@ -264,19 +265,27 @@ impl NodeCard {
         }
     }
 
-    /// Misses and duplicates take the place of a good state.
-    fn shown_state(&self) -> (String, Level) {
-        if self.state.1 == Level::Good && !self.exceptions.is_empty() {
-            return (self.exceptions.join(", "), Level::Warn);
-        }
-        self.state.clone()
+    /// "2 messages missed, 1 duplicated", and shorter texts for a narrow card; none without exceptions.
+    pub(in crate::gui::map) fn exception_texts(&self) -> Vec<String> {
+        let [(count, words), others @ ..] = &self.exceptions[..] else { return Vec::new() };
+        let others: String =
+            others.iter().map(|(count, words)| format!(", {count} {words}")).collect();
+        vec![
+            format!("{} {words}{others}", counted(*count, "message")),
+            format!("{count} {words}{others}"),
+        ]
     }
 
-    fn with_exceptions(&self, state: &str) -> Option<String> {
-        if self.exceptions.is_empty() {
-            return None;
+    /// Misses and duplicates take the place of a good state.
+    fn shown_state(&self) -> (String, Level) {
+        match self.exception_texts().into_iter().next() {
+            Some(text) if self.state.1 == Level::Good => (text, Level::Warn),
+            _ => self.state.clone(),
         }
-        Some(format!("{state}, {}", self.exceptions.join(", ")))
+    }
+
+    fn with_exceptions(&self, state: &str) -> Vec<String> {
+        self.exception_texts().iter().map(|text| format!("{state}, {text}")).collect()
     }
 
     /// Shows the state beside the title, for a node with which not all is well.
@@ -288,17 +297,18 @@ impl NodeCard {
         };
         let queued = self.queued_texts();
         let with_exceptions = match self.state.1 {
-            Level::Good => None,
+            Level::Good => Vec::new(),
             _ => self.with_exceptions(queued.first().unwrap_or(&state)),
         };
-        let texts = with_exceptions.iter().chain(&with_folded).chain(&queued).chain([&state]);
-        let mut texts: Vec<_> = texts.map(String::as_str).collect();
-        // A narrow card has room only for the first count.
+        let mut texts: Vec<_> =
+            with_exceptions.into_iter().chain(with_folded).chain(queued).chain([state]).collect();
         if self.state.1 == Level::Good {
-            texts.extend(self.exceptions.first().map(String::as_str));
+            texts.extend(self.exception_texts());
+            // A narrow card has room only for the first count.
+            texts.extend(self.exceptions.first().map(|(count, words)| format!("{count} {words}")));
         }
         if self.has_disk_trouble && self.runs {
-            texts.push("Cannot save");
+            texts.push("Cannot save".to_owned());
         }
         canvas.remark(room, &texts, event_text::state_colour(canvas.palette, level));
     }

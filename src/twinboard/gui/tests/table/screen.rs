@@ -26,9 +26,15 @@ pub(super) struct Received {
     pub extra: u64,
 }
 
-const MISSED: [&str; 4] = ["# missed", "missed #", "# missing", "# messages missed"];
-const DUPLICATED: [&str; 4] =
-    ["# duplicated", "# message twice", "# messages twice", "# message duplicated"];
+const MISSED: [&str; 5] =
+    ["# missed", "missed #", "# missing", "# message missed", "# messages missed"];
+const DUPLICATED: [&str; 5] = [
+    "# duplicated",
+    "# message twice",
+    "# messages twice",
+    "# message duplicated",
+    "# messages duplicated",
+];
 const RETAINED_AGAIN: [&str; 2] = ["# retained message again", "# retained messages again"];
 
 fn counts(text: &str) -> (u64, u64) {
