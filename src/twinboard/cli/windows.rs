@@ -7,6 +7,7 @@
 mod one_program;
 mod readings;
 mod sensor_pipe;
+mod state_printer;
 mod status_log;
 #[cfg(test)]
 mod tests;

@@ -150,6 +150,44 @@ fn states_are_marked_while_their_source_is_frozen() {
 
 #[test]
 #[ignore = "needs user namespaces and mosquitto"]
+fn a_failure_is_published_behind_a_flood_of_input_lines() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, _] = save(root.path(), false);
+        let _broker = one.run("exec mosquitto -p 2883");
+        let card1 = one.run(
+            r#"flood() { yes $'{"sensor_1": false}\n{"sensor_1": true}' | head -n 200000; }
+            { flood; echo '{"sensor_2": false}'; cat; } | twinboard ./programs --program card1_monitor"#,
+        );
+        card1.logs("lines that wait are merged");
+        assert!(card1.shows("ox").len() < 100_000);
+        one.run("exec mosquitto_sub -p 2883 -t sensors/card1").shows("ox");
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
+fn an_output_that_nobody_reads_does_not_stop_the_input() {
+    in_own_network(|| {
+        let root = tempfile::tempdir().expect("a folder");
+        let [one, _] = save(root.path(), false);
+        let _broker = one.run("exec mosquitto -p 2883");
+        let mut card1 = one.run("twinboard ./programs --program card1_monitor | sleep infinity");
+        card1.logs("is connected");
+        let subscriber = one.run("exec mosquitto_sub -p 2883 -t sensors/card1");
+        // These lines fill the pipe, and the program's queue for it.
+        for _ in 0..1_300 {
+            card1.type_line(r#"{"sensor_2": false}"#);
+            subscriber.shows("?x");
+            card1.type_line(r#"{"sensor_2": true}"#);
+            subscriber.shows("?o");
+        }
+        card1.logs("the reader of the output is too slow");
+    });
+}
+
+#[test]
+#[ignore = "needs user namespaces and mosquitto"]
 fn a_change_costs_a_program_without_a_window_no_memory_and_no_write() {
     in_own_network(|| {
         let root = tempfile::tempdir().expect("a folder");

@@ -21,8 +21,9 @@ use super::script_run::ScriptRun;
 use crate::cli::help;
 use crate::cli::process::output::errln;
 
-/// When the queue is full, the thread that reads standard input waits.
-const MAX_QUEUED_LINES: usize = 64;
+/// When the queue is full, the thread that reads standard input waits. It holds more lines than a pipe
+/// does, so that a reader who has fallen behind can take them all at once.
+const MAX_QUEUED_LINES: usize = 10_000;
 
 static HELP: LazyLock<String> = LazyLock::new(|| {
     let steps = help::lines(scenario::FORMS, "", "");

@@ -160,7 +160,7 @@ impl Start<'_> {
         let header = Header::new(&system.name, offset.whole_seconds());
         let trace = args.trace_files.open(&header, None, false)?;
         let (_, name, program) = system.programs().next().context("the program is missing")?;
-        let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup, has_window);
+        let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup, has_window)?;
         let mut to_trace = trace.listener();
         let on_entry = move |entry: &Arc<Entry>| {
             to_pipe(entry);

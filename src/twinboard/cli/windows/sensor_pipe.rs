@@ -5,10 +5,13 @@
 //! program reports all changes in its trace, also those that arrive over MQTT. A thread collects
 //! the changes that belong together, and then prints the states as one line of the same form.
 //! For the status of a service, that line also marks each state that is not current.
+//!
+//! If lines come faster than the program sets its sensors, those that wait are merged. Otherwise, the
+//! program would fall ever further behind, and confirm old states.
 
 use std::sync::Arc;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use crossbeam_channel::{Receiver, Sender, after, never, select, tick, unbounded};
@@ -18,13 +21,14 @@ use twinboard_execution::trace::{Entry, EntryHandler, Event};
 use twinboard_execution::world::request::Request;
 use twinboard_messaging::program::sensors::Sensor;
 use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
-use twinboard_messaging::program::sensors::lines::SensorLines;
+use twinboard_messaging::program::sensors::lines::{self, SensorLines};
 use twinboard_messaging::program::{self, SensorName, Setup};
 use twinboard_messaging::text::joined;
 
 use super::readings::Readings;
+use super::state_printer::StatePrinter;
 use super::status_log::{Trust, TrustBySensor};
-use crate::cli::process::output::{self, errln};
+use crate::cli::process::output::errln;
 use crate::cli::script::step_input::read_lines;
 
 /// The changes that one message causes are reported within this time, and are one line.
@@ -39,6 +43,11 @@ const HAS_PIN_SCRIPT: &str = "TWINBOARD_HAS_PIN_SCRIPT";
 const PRINTS_STATUS: &str = "TWINBOARD_PRINTS_STATUS";
 /// The status is repeated so often. If it stays away, `run-program.sh` knows that the program hangs.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
+/// A change within this time after a status waits for the next one. That script shows a status only
+/// if no further one waits.
+const STATUS_PAUSE: Duration = Duration::from_millis(100);
+/// If input lines have been waiting for so long without a break, they are merged.
+const MAX_INPUT_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct SensorPipe {
     program: NodeName,
@@ -57,13 +66,20 @@ pub(super) struct SensorPipe {
     pub(super) trust: Arc<Mutex<TrustBySensor>>,
     prints_status: bool,
     line_number: u64,
-    /// Whether somebody still reads the standard output.
-    has_reader: bool,
+    /// Since when further input lines have been waiting without a break.
+    behind_since: Option<Instant>,
+    has_merged: bool,
+    printer: StatePrinter,
+    printed_at: Option<Instant>,
 }
 
 impl SensorPipe {
     /// Returns the pipe, and a handler that must get all entries of the program's trace.
-    pub(super) fn new(program: NodeName, setup: &Setup, has_window: bool) -> (Self, EntryHandler) {
+    pub(super) fn new(
+        program: NodeName,
+        setup: &Setup,
+        has_window: bool,
+    ) -> anyhow::Result<(Self, EntryHandler)> {
         let (sender, entries) = unbounded();
         let handler = move |entry: &Arc<Entry>| {
             let is_wanted = matches!(
@@ -88,9 +104,12 @@ impl SensorPipe {
             trust: Arc::default(),
             prints_status: std::env::var_os(PRINTS_STATUS).is_some(),
             line_number: 0,
-            has_reader: true,
+            behind_since: None,
+            has_merged: false,
+            printer: StatePrinter::start()?,
+            printed_at: None,
         };
-        (pipe, Box::new(handler))
+        Ok((pipe, Box::new(handler)))
     }
 
     /// Starts the thread, which ends when the handler from [`Self::new`] is dropped.
@@ -122,7 +141,8 @@ impl SensorPipe {
                     Err(_) => return self.print_if_changed(),
                 },
                 recv(next_line) -> line => if let Ok(line) = line {
-                    self.set_sensors(&line, world);
+                    let lines = self.with_backlog(line, &input);
+                    self.set_sensors(&lines, world);
                 } else {
                     self.end_input();
                     input = never();
@@ -187,7 +207,9 @@ impl SensorPipe {
     }
 
     fn print_if_changed(&mut self) {
-        if self.changed_at.take().is_some() {
+        let is_too_soon =
+            self.prints_status && self.printed_at.is_some_and(|at| at.elapsed() < STATUS_PAUSE);
+        if self.changed_at.take().is_some() && !is_too_soon {
             self.print();
         }
     }
@@ -208,43 +230,63 @@ impl SensorPipe {
     }
 
     fn print(&mut self) {
-        if !self.has_reader {
-            return;
-        }
         let line = if self.prints_status { self.status() } else { self.lines.write() };
-        self.has_reader = output::out_to_reader(format!("{line}\n").as_bytes());
-        if !self.has_reader {
-            errln!(
-                "twinboard: the reader of the output has ended, so the states are no longer printed"
-            );
-        }
+        self.printer.print(line);
+        self.printed_at = Some(Instant::now());
     }
 
-    fn set_sensors(&mut self, line: &str, world: &Sender<Request>) {
-        self.print_if_changed();
-        self.line_number += 1;
-        let line = line.trim_start_matches('\u{feff}').trim();
-        if line.is_empty() {
-            return;
-        }
-        let request = match self.lines.read(line) {
-            Ok(request) => request,
-            Err(why) => {
-                self.readings.forget();
-                return self.refuse(&why);
+    /// The next input line, and all that wait behind it if the program is too far behind.
+    fn with_backlog(&mut self, line: String, input: &Receiver<String>) -> Vec<String> {
+        let mut lines = vec![line];
+        if input.is_empty() {
+            self.behind_since = None;
+        } else if self.behind_since.get_or_insert_with(Instant::now).elapsed() >= MAX_INPUT_DELAY {
+            lines.extend(input.try_iter().take(input.len()));
+            if !std::mem::replace(&mut self.has_merged, true) {
+                errln!("warning: the input is too fast, so lines that wait are merged.");
             }
-        };
-        self.readings.note_line(&request);
-        if !request.foreign.is_empty() {
-            self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
         }
-        for (sensor, value) in request.changes {
+        lines
+    }
+
+    /// Gives each sensor the last value that these lines have for it.
+    fn set_sensors(&mut self, lines: &[String], world: &Sender<Request>) {
+        self.print_if_changed();
+        let mut changes = Vec::new();
+        for line in lines {
+            let Some(request) = self.parse(line) else { continue };
+            changes.retain(|(sensor, _)| !request.read.contains(sensor));
+            changes.extend(request.changes);
+        }
+        for (sensor, value) in changes {
             self.pending.push(sensor.clone());
             let command = Command::Set { program: self.program.clone(), sensor, value };
             if world.send(command.into()).is_err() {
                 return self.refuse("the program has ended");
             }
         }
+    }
+
+    /// Reads an input line, and notes which sensors it has read. `None` for an empty or a refused one.
+    fn parse(&mut self, line: &str) -> Option<lines::Request> {
+        self.line_number += 1;
+        let line = line.trim_start_matches('\u{feff}').trim();
+        if line.is_empty() {
+            return None;
+        }
+        let request = match self.lines.read(line) {
+            Ok(request) => request,
+            Err(why) => {
+                self.readings.forget();
+                self.refuse(&why);
+                return None;
+            }
+        };
+        self.readings.note_line(&request);
+        if !request.foreign.is_empty() {
+            self.refuse(&format!("only another board can set {}", joined(&request.foreign, "and")));
+        }
+        Some(request)
     }
 
     fn refuse(&self, why: &str) {
