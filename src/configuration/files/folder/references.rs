@@ -115,7 +115,11 @@ impl Folder {
                 let other = *owners.entry(port).or_insert(board);
                 if other.name != board.name {
                     let what = format!("`{}` listens on port {port} as well", other.name);
-                    let help = format!("give `{}` another port", board.name);
+                    let file = match &board.conf {
+                        Some(file) if conf.ports().contains(&port) => format!(" in {file}"),
+                        _ => String::new(),
+                    };
+                    let help = format!("give `{}` another port{file}", board.name);
                     mistakes.push(source.mistake(board.line, what, Some(help)));
                 }
             }

@@ -71,6 +71,20 @@ fn files_for_machines_can_be_added_later_and_then_stay() {
 }
 
 #[test]
+fn save_as_says_that_the_passwords_of_machines_are_copied() {
+    let mut user = play(&[New(LAB), start(LAB)]);
+    user.press(&["Menu", "Real machines…", "Save", "Menu", "Save as…", "For real machines*"]);
+    user.lab().app.expect(&["with their passwords"]);
+}
+
+#[test]
+fn after_save_as_the_original_has_nothing_of_a_board_that_was_undone() {
+    let mut user = play(&[start(BUILT_IN), AddBoard, click("sensor7"), Undo, SaveAs(MINE)]);
+    user.take_all(&[Quit, start(BUILT_IN), AddBoard]);
+    assert_eq!(user.failed_sensors(), "");
+}
+
+#[test]
 fn after_save_as_the_original_has_nothing_of_an_added_board() {
     for original in [BUILT_IN, LAB] {
         for pause in [&[][..], &[Quit, start(original)]] {

@@ -32,7 +32,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls::typed_path;
 use crate::gui::widgets::{IN_BROWSER, dialog};
 
-const ORIGINAL_IS_EMPTY: &str = "The original lacks a board of this system, so it will start with \
+const ORIGINAL_IS_EMPTY: &str = "The original lacks a board that has run here, so it will start with \
     empty brokers; its \"Stored data…\" has a copy.";
 
 /// What was last saved and where, and the dialog or question that is open.
@@ -267,6 +267,7 @@ impl Saving {
             self.before_mistakes = None;
         }
         files.message = Some(message);
+        files.earlier_boards.clear();
         files.origin = Origin::saved(self.place.clone(), &self.saved);
         files.remove_draft();
     }
@@ -351,7 +352,7 @@ impl Saving {
                 };
                 let is_for_machines =
                     dialog.is_about_machines && files.source.folder.has_machine_confs();
-                let has_added_board = self.has_added_board(&files.source.folder);
+                let has_added_board = self.has_added_board(files);
                 self.done(if is_for_machines { with_readme(&message) } else { message }, files);
                 Self::take_data_along(&path, has_added_board, files, outbox);
             }
@@ -370,9 +371,11 @@ impl Saving {
         words.join(" ")
     }
 
-    fn has_added_board(&self, edited: &Folder) -> bool {
+    fn has_added_board(&self, files: &Files) -> bool {
         let saved = self.last_working().boards();
-        edited.boards().iter().any(|board| saved.iter().all(|old| old.name != board.name))
+        let present = files.source.folder.boards();
+        let mut all = present.iter().map(|board| &board.name).chain(&files.earlier_boards);
+        all.any(|name| saved.iter().all(|old| old.name != *name))
     }
 
     /// Lets the draft and the brokers go on in the data folder of the system's new `place`. An added
@@ -419,7 +422,7 @@ fn conflict_text(names: &[String]) -> String {
     }
     if !generated.is_empty() {
         text += &format!("The boards' files no longer match {}. ", listed(generated));
-        text += "After an update of Twinboard, overwrite them, unless you have edited them. ";
+        text += "Overwrite them, unless you have edited them yourself. ";
     }
     text + "Nothing is saved yet."
 }

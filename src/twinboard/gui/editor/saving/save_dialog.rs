@@ -149,6 +149,11 @@ impl Dialog {
                 }
             }
             if !self.is_about_machines {
+                if folder.has_machine_confs() {
+                    let text = "The new folder still gets the files for the real machines, with \
+                                their passwords. \"Copy link\" shares a system without them.";
+                    controls::remark(ui, text);
+                }
                 return;
             }
             self.take_findings(ui.ctx());
