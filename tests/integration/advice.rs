@@ -484,3 +484,83 @@ fn a_plugin_makes_no_other_line_an_ignored_one() {
         assert_says(&said, &["plugin"], &["ignores this option"]);
     }
 }
+
+/// Two brokers whose bridges have public addresses. `hub` listens on the port of the edge's address.
+fn with_unknown_address(rule: &str, of_hub: &str, arguments: &[&str]) -> String {
+    let edge =
+        format!("{OPEN}persistence true\nconnection up\naddress one.example.org:1884\n{rule}\n");
+    let hub = format!(
+        "listener 1884\nallow_anonymous true\npersistence true\n{of_hub}\n\
+         connection down\naddress two.example.org:1883\ntopic b out 1\n"
+    );
+    answer(&[("edge.conf", &edge), ("hub.conf", &hub)], arguments)
+}
+
+#[test]
+fn qos_1_is_not_applied_where_an_unknown_address_may_be_a_broker_with_limits() {
+    const CONDITION: &str = "if one.example.org:1884 is `hub`";
+    const APPLIED: &str = "+topic a out 1";
+    for limit in ["max_packet_size 1000", "max_queued_messages 5", "max_qos 0"] {
+        let fixed = with_unknown_address("topic a out", limit, &["check", "--fix"]);
+        assert_says(&fixed, &[CONDITION], &[APPLIED]);
+        let arguments = ["check", "--fix", "--address=one.example.org:1884=simulated"];
+        assert_says(
+            &with_unknown_address("topic a out", limit, &arguments),
+            &[APPLIED],
+            &[CONDITION],
+        );
+    }
+    assert_says(
+        &with_unknown_address("topic a out", "", &["check", "--fix"]),
+        &[APPLIED],
+        &[CONDITION],
+    );
+}
+
+/// The answer for an edge whose bridge leads to a hub.
+fn of_edge_and_hub(of_bridge: &str, of_hub: &str, arguments: &[&str]) -> String {
+    let edge = format!("{OPEN}persistence true\nconnection up\naddress hub:1884\n{of_bridge}\n");
+    let hub = format!("listener 1884\nallow_anonymous true\npersistence true\n{of_hub}\n");
+    answer(&[("edge.conf", &edge), ("hub.conf", &hub)], arguments)
+}
+
+#[test]
+fn a_new_rule_or_direction_names_the_size_limit_that_can_block_its_bridge() {
+    const HARM: &str = "but broker `hub` limits the size of messages";
+    for (rule, advice) in
+        [("topic a out 1", "`topic b out 1`"), ("topic b in 1", "`topic b both 1`")]
+    {
+        let ask = |of_hub| of_edge_and_hub(rule, of_hub, &["check", "--topic", "b"]);
+        assert_says(&ask("max_packet_size 1000"), &[advice, HARM], &[]);
+        assert_says(&ask(""), &[advice], &[HARM]);
+    }
+}
+
+#[test]
+fn of_two_ways_the_one_that_queues_its_messages_stays() {
+    let down = |lines| format!("connection down\naddress edge:1883\n{lines}");
+    for (up, of_hub, removed) in [
+        ("topic a out 0", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1\ncleansession true", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1\nlocal_cleansession true", down("topic a in 2"), "./edge.conf:4"),
+        ("topic a out 1", down("topic a in 0"), "line 4"),
+        ("topic a out 1", down("topic a in 1\ncleansession true"), "line 4"),
+    ] {
+        let advice = format!("fix: remove the bridge that begins in {removed}\n");
+        assert_says(&of_edge_and_hub(up, &of_hub, &["check"]), &[&advice], &[]);
+    }
+}
+
+#[test]
+fn mqtt_3_is_not_advised_where_the_hub_would_refuse_it() {
+    let bridge = "bridge_protocol_version mqttv50\ntopic a in 1\ntopic b out 2";
+    let expiry = "fix: add `bridge_session_expiry_interval 86400`";
+    for limit in ["max_keepalive 30", "retain_available false", "max_qos 1"] {
+        assert_says(&of_edge_and_hub(bridge, limit, &["check"]), &[expiry], &["mqttv311"]);
+    }
+    assert_says(
+        &of_edge_and_hub(bridge, "max_keepalive 600", &["check"]),
+        &[expiry, "mqttv311"],
+        &[],
+    );
+}

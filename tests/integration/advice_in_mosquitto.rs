@@ -3,6 +3,7 @@
 //! messages must cross the bridge in both directions.
 
 mod conditions;
+mod old_sessions;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -62,7 +63,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 36] = [
+const CASES: [Case; 38] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -90,7 +91,9 @@ const CASES: [Case; 36] = [
     edge("default-qos", "topic t out", "topic t out 1"),
     edge("no-session", "cleansession true", "cleansession false"),
     edge("no-session", "local_cleansession true", "local_cleansession false"),
-    edge("misleading", MQTT_5, "bridge_protocol_version mqttv311"),
+    Case { versions: &["2.0.11", "2.0.21"], ..edge("misleading", MQTT_5, "bridge_protocol_version mqttv311") },
+    Case { hub: "max_keepalive 30", versions: &["2.1"], ..edge("misleading", MQTT_5, "bridge_session_expiry_interval 86400") },
+    Case { edge: "keepalive_interval 10", new_hub: "max_keepalive 7200", versions: &["2.0.21", "2.1"], ..hub("refused", "max_keepalive 3", "raise the remote broker's `max_keepalive`") },
     Case { versions: &["2.1"], ..edge("no-session", MQTT_5, "bridge_session_expiry_interval 86400") },
     Case { hub: UNKNOWN, ..edge("retain-flag", "topic t in 1\ntry_private false", "bridge_protocol_version mqttv50") },
     Case { hub: UNKNOWN, versions: &["2.1"], new_edge: "bridge_protocol_version mqttv50\nbridge_receive_maximum 20",

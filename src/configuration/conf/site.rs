@@ -364,8 +364,10 @@ pub enum Lead {
     Unclear(Vec<usize>),
     /// It is the name of a service, which only containers in the same network can look up.
     UnknownName,
-    /// The address leads to none of the user's brokers.
+    /// None of the user's brokers is known to have the address.
     Outside,
+    /// The user has said that none of them has it.
+    ToldOutside,
 }
 
 impl Lead {
@@ -375,7 +377,7 @@ impl Lead {
             Self::Told(broker, port) | Self::Named(broker, port) | Self::Guessed(broker, port) => {
                 Some((broker, port))
             }
-            Self::Unclear(_) | Self::UnknownName | Self::Outside => None,
+            Self::Unclear(_) | Self::UnknownName | Self::Outside | Self::ToldOutside => None,
         }
     }
 }

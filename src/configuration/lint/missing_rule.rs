@@ -146,25 +146,11 @@ fn possible_way_back<'a>(
     links: &[Link<'_>],
     link: &Link<'a>,
 ) -> Option<(&'a Address, &'a str)> {
-    if link.remote_node.is_some() || link.service().is_some() {
-        return None;
-    }
-    let address = link.settings.addresses.first().filter(|address| !address.is_loopback())?;
-    let back = links.iter().find(|other| {
-        let port = other
-            .conf
-            .container()
-            .map_or(Some(address.port), |container| container.port_behind(address.port));
-        other.local_node != link.local_node
-            && other.service().is_none()
-            && !other.settings.addresses.contains(address)
-            && other
-                .conf
-                .reach()
-                .iter()
-                .any(|reach| reach.from_network && Some(reach.listener.port) == port)
-    })?;
-    Some((address, &system.nodes[back.local_node].name))
+    let has_bridge =
+        |node| links.iter().any(|other| other.local_node == node && other.service().is_none());
+    let mut possible = system.possible_remote_nodes(link).into_iter();
+    let (address, node) = possible.find(|(_, node)| has_bridge(*node))?;
+    Some((address, &system.nodes[node].name))
 }
 
 /// The change of the rules, followed by the lines that it needs.

@@ -1,17 +1,19 @@
 //! The input of the linter: the config files of brokers that belong together, and their programs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::service::Service;
 use twinboard_messaging::broker::{Address, BridgeSettings, Limits, service};
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
+use super::fix::proposals::lacks_expiry;
 use crate::conf::advice::inflight::{self, Flow, Limit};
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
 use crate::conf::remote::Reachable;
-use crate::conf::site::Store;
+use crate::conf::site::{Lead, Store};
 use crate::conf::{Mistake, remote};
 use crate::experiment::{Way, of_bridge};
 use crate::files::discover::Project;
@@ -242,6 +244,41 @@ impl System {
             .is_none_or(|node| node.conf.origins.deployment.other_broker.is_some())
     }
 
+    /// The brokers of the system that an unknown address of a bridge may mean, each with that
+    /// address. They accept connections from other machines on its port.
+    pub(super) fn possible_remote_nodes<'a>(&self, link: &Link<'a>) -> Vec<(&'a Address, usize)> {
+        if link.remote_node.is_some() || link.service().is_some() {
+            return Vec::new();
+        }
+        let is_unknown = |address: &&Address| {
+            let lead = link.conf.site().and_then(|site| site.leads.get(address));
+            !address.is_loopback() && lead != Some(&Lead::ToldOutside)
+        };
+        let mut found = Vec::new();
+        for address in link.settings.addresses.iter().filter(is_unknown) {
+            for (index, node) in self.nodes.iter().enumerate() {
+                if index != link.local_node && node.may_have(address) {
+                    found.push((address, index));
+                }
+            }
+        }
+        found
+    }
+
+    /// Whether the remote broker would refuse a bridge, or its messages, with MQTT 3. With MQTT 5, it
+    /// announces these limits, and the bridge keeps to them.
+    pub(super) fn needs_mqtt_5(&self, link: &Link<'_>) -> bool {
+        let bridge = link.settings;
+        self.remote_limits(link).is_some_and(|limits| {
+            let max_keepalive = Duration::from_secs(limits.max_keepalive_s.into());
+            let sent = link.rules_for(Direction::Out).map(|(rule, _)| rule.qos());
+            let state = link.state_topic().map(|_| QoS::AtLeastOnce);
+            !max_keepalive.is_zero() && bridge.keepalive_interval > max_keepalive
+                || !limits.retain_available && bridge.outgoing_retain
+                || sent.chain(state).any(|qos| qos > limits.max_qos)
+        })
+    }
+
     /// The broker to which a bridge connects; none if it is not in the system.
     pub fn remote_node(&self, link: &Link<'_>) -> Option<&Node> {
         link.remote_node.map(|node| &self.nodes[node])
@@ -260,6 +297,16 @@ impl Client {
 impl Node {
     fn reachable(&self) -> Reachable<'_> {
         Reachable { name: &self.name, listeners: &self.conf.listeners }
+    }
+
+    /// Whether it listens for other machines on the port of this address, and does not itself connect to it.
+    fn may_have(&self, address: &Address) -> bool {
+        let Self { conf, .. } = self;
+        let port = conf
+            .container()
+            .map_or(Some(address.port), |container| container.port_behind(address.port));
+        conf.reach().iter().any(|reach| reach.from_network && Some(reach.listener.port) == port)
+            && conf.settings.bridges.iter().all(|bridge| !bridge.addresses.contains(address))
     }
 }
 
@@ -289,6 +336,15 @@ impl<'a> Link<'a> {
     /// The broker that queues the messages of one direction, if it is in the system.
     pub(super) fn sender(&self, direction: Direction) -> Option<usize> {
         if direction == Direction::Out { Some(self.local_node) } else { self.remote_node }
+    }
+
+    /// Whether that broker keeps the bridge's session during a cut, with its subscriptions and its queue.
+    pub(super) fn has_persistent_session(&self, direction: Direction) -> bool {
+        if direction == Direction::Out {
+            !self.settings.local_cleansession
+        } else {
+            !self.settings.cleansession && !lacks_expiry(self)
+        }
     }
 
     /// Its flows of QoS 2, to the broker at each of its addresses.

@@ -112,7 +112,8 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "echo",
             "topic t both 1\ntry_private false",
             String::new(),
-            "write `try_private true` in line 8",
+            "write `try_private true` in line 8; if the bridge has run before, connect it once with \
+             `cleansession true`, which drops its queues",
         ),
         (
             "no-session",
@@ -138,7 +139,8 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "topic t out 2",
             "max_qos 1".to_owned(),
             "write `topic t out 1` in line 7; with QoS 1 instead of 2, a message can be \
-             delivered twice",
+             delivered twice; if the bridge has run before, connect it once with \
+             `cleansession true`, which drops its queues",
         ),
         (
             "odd-name",

@@ -22,12 +22,12 @@ pub(super) fn pair(program: &str, folder: &Path, of_bridge: &str, of_hub: &str) 
     [new("edge", &bridge), hub]
 }
 
-fn replace(file: &Path, old: &str, new: &str) {
+pub(super) fn replace(file: &Path, old: &str, new: &str) {
     let text = std::fs::read_to_string(file).expect("a file");
     std::fs::write(file, text.replace(old, new)).expect("a file");
 }
 
-fn wait_for(payload: &str, subscriber: &mut Client) {
+pub(super) fn wait_for(payload: &str, subscriber: &mut Client) {
     while !matches!(subscriber.receive().expect("a packet"), ClientEvent::Arrived(message) if message.payload == payload)
     {
     }
@@ -66,6 +66,36 @@ fn a_fixed_lone_file_works_as_the_main_file_and_in_conf_d() {
                     assert_crosses("t", true, &broker, &broker);
                 }
             }
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs three versions of mosquitto"]
+fn conf_d_is_warned_of_each_option_that_its_main_file_may_have_too() {
+    for (option, value, is_refused) in [
+        ("persistence_location", "DIR/", true),
+        ("log_dest file", "DIR/log", true),
+        ("pid_file", "DIR/pid", true),
+        ("log_dest", "stderr", false),
+    ] {
+        let port = free_port();
+        let etc = folder(&[("conf.d/a.conf", "")]);
+        let path = shown(etc.path());
+        let line = format!("{option} {}", value.replace("DIR", &path));
+        let text =
+            format!("listener {port} 127.0.0.1\n{line}\nlog_dest stdout\nallow_anonymous true\n");
+        std::fs::write(etc.path().join("conf.d/a.conf"), text).expect("a file");
+        let (said, _) = answer_in(etc.path(), &["check"]);
+        let warning = format!("a.conf:2: warning[mistake]: if the main file has `{option}` too");
+        assert_eq!(said.contains(&warning), is_refused, "{said}");
+        for (program, _) in mosquittos() {
+            let start = |line: &str| {
+                let main = format!("user root\n{line}\ninclude_dir {path}/conf.d\n");
+                Process::with_file(&program, etc.path(), "main", port, &main).try_start()
+            };
+            assert_eq!(start(&line).is_err(), is_refused, "{program}: {line}");
+            assert_eq!(start(""), Ok(()), "{program}: {line}");
         }
     }
 }

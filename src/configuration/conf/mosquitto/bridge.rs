@@ -398,11 +398,18 @@ impl BridgeSection<'_> {
             let what = "with MQTT 5, the remote broker keeps no session of this bridge, although \
                         `cleansession` is false: messages that are published there while it is \
                         disconnected are lost";
-            let mut correction = Correction::write(line.number, "bridge_protocol_version mqttv311");
-            if reader.config.may_know("bridge_session_expiry_interval") {
-                correction.words +=
-                    ", or add `bridge_session_expiry_interval 86400`, which needs mosquitto 2.1";
-            }
+            // The remote broker may refuse MQTT 3. Only the table of losses knows that, and offers it.
+            let expiry = "bridge_session_expiry_interval";
+            let correction = if reader.config.may_know(expiry) {
+                Correction::set(
+                    self.lines.options.get(expiry),
+                    line.number,
+                    &format!("{expiry} 86400"),
+                )
+                .followed_by(", which needs mosquitto 2.1")
+            } else {
+                Correction::write(line.number, "bridge_protocol_version mqttv311")
+            };
             let help = reader.config.advise(line.number, correction);
             reader.config.notes.push(reader.mistake(&line, Mistake::misleading(what, help)));
         }

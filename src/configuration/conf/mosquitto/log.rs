@@ -77,7 +77,6 @@ pub(super) struct LogReader {
     log: LogOptions,
     destinations_given: bool,
     types_given: bool,
-    has_file: bool,
 }
 
 impl LogReader {
@@ -161,8 +160,8 @@ pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool,
         return Ok(is_known);
     }
     let file = line.value.strip_prefix("file ").map(str::trim);
-    let had_file = reader.log.has_file;
-    reader.log.has_file |= file.is_some();
+    let file_line = &mut reader.config.origins.advice.log_file_line;
+    let had_file = file.is_some() && file_line.replace(line.number).is_some();
     let remark = match file {
         Some(_) if had_file => {
             Some(Mistake::refused("`log_dest file` is given twice", "keep one of the two lines"))

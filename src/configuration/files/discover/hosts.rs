@@ -204,7 +204,7 @@ impl HostMap<'_> {
 
     fn chosen_by_user(&self, choice: &KnownAddress) -> Lead {
         let broker = choice.broker.as_ref().and_then(|name| super::position(self.brokers, name));
-        let Some(broker) = broker else { return Lead::Outside };
+        let Some(broker) = broker else { return Lead::ToldOutside };
         let port = choice.address.port;
         Lead::Told(broker, self.listener_behind(broker, port).map_or(port, |target| target.port))
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Config;
-use crate::conf::site::Effect;
+use crate::conf::site::{Effect, Source};
 use crate::conf::{Mistake, MistakeKind};
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -24,6 +24,9 @@ pub(super) static CHECK: Check = Check {
     find: |system, found| {
         report_kind(system, found, &system.mistakes, MistakeKind::Invalid, Severity::Error);
         report_kind(system, found, notes(system), MistakeKind::Refused, Severity::Error);
+        for node in &system.nodes {
+            report_options_of_package(&node.conf, found);
+        }
     },
 };
 
@@ -83,6 +86,22 @@ pub(super) static MISLEADING: Check = Check {
         }
     },
 };
+
+/// Reports the options of a `conf.d` that its assumed main file has, too, and that mosquitto accepts only once.
+fn report_options_of_package(conf: &Config, found: &mut Findings) {
+    if conf.site().is_none_or(|site| site.source != Source::Package) {
+        return;
+    }
+    let line_of = |option| (option, conf.lines.options.get(option).copied());
+    let log_file = ("log_dest file", conf.origins.advice.log_file_line);
+    for (option, line) in [line_of("persistence_location"), line_of("pid_file"), log_file] {
+        let Some(line) = line else { continue };
+        let what = format!(
+            "if the main file has `{option}` too, as that of Debian 12's package has, mosquitto does not start"
+        );
+        found.add(Severity::Warning, conf.at(line), what, "remove that option from the main file");
+    }
+}
 
 /// Reports the files that mosquitto finds only if it is started in the right folder.
 fn report_relative_paths(conf: &Config, found: &mut Findings) {

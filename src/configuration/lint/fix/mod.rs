@@ -17,6 +17,7 @@
 pub(super) mod baseline;
 mod change;
 mod edit;
+mod old_session;
 pub(super) mod preview;
 pub(super) mod proposals;
 pub mod safety;
@@ -50,6 +51,10 @@ pub struct Fix {
     /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
+    /// See [`old_session`].
+    needs_new_session: bool,
+    /// Whether a bridge that it changes works only with MQTT 5.
+    needs_mqtt_5: bool,
     new_findings: NewFindings,
     /// The words of a [`Correction`](crate::conf::advice::correction::Correction), which has edits
     /// but no changes.
@@ -191,13 +196,25 @@ impl Fix {
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
         let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
+        let needs_new_session = old_session::defeats(system, links, changes);
+        let needs_mqtt_5 = changes.iter().any(
+            |change| matches!(change, Change::Bridge(link, _) if system.needs_mqtt_5(&links[*link])),
+        );
         let (edits, changes) = edits.into_iter().unzip();
         let of_mosquitto = confs.values().filter(|conf| conf.settings.limits.like_mosquitto);
         let mut locations = of_mosquitto.filter_map(Config::site).map(|site| site.location);
         let bad_location = locations.find(|location| {
             matches!(location, Location::Unknown | Location::NotFound | Location::WorkingFolder)
         });
-        let fix = Self { edits, changes, cost, bad_location, ..Self::default() };
+        let fix = Self {
+            edits,
+            changes,
+            cost,
+            bad_location,
+            needs_new_session,
+            needs_mqtt_5,
+            ..Self::default()
+        };
         (Self { side_effects: side_effects::of(system, links, &fix), ..fix }, confs)
     }
 
@@ -294,7 +311,9 @@ impl Fix {
         }
         let cost = self.cost.as_ref().map(|cost| format!("; {cost}")).unwrap_or_default();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
-        let version = if needs_2_1 {
+        let version = if needs_2_1 && self.needs_mqtt_5 {
+            "; this needs mosquitto 2.1"
+        } else if needs_2_1 {
             "; this needs mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session"
         } else {
             ""
@@ -318,7 +337,8 @@ impl Fix {
             words += &format!("; but {risk}");
         }
         let new = self.new_findings(proof).words("then");
-        format!("{words}{cost}{version}{location}{new}")
+        let session = if self.needs_new_session { old_session::ADVICE } else { "" };
+        format!("{words}{cost}{version}{location}{session}{new}")
     }
 
     fn names_store_file(&self) -> bool {

@@ -13,6 +13,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use twinboard_messaging::broker::Address;
 use twinboard_messaging::mqtt::{Direction, QoS, Topic};
 
 use super::baseline::Baseline;
@@ -66,6 +67,8 @@ pub enum Risk {
         "broker `{0}` limits the size of messages, and the bridge would send a larger one again after each refusal"
     )]
     SizeLimit(String),
+    #[error("if {0} is `{1}`, that broker's limits can block the bridge or drop messages")]
+    PossibleLimit(Address, String),
     #[error("the bridge may lead to another broker, which would then get no retained messages")]
     OtherRemote,
     #[error("mosquitto 1 does not know this option")]

@@ -2,7 +2,7 @@
 //! `check --fix` does not apply such a fix, and all advice names the harm.
 
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
-use twinboard_messaging::mqtt::{Direction, QoS};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use super::change::USUAL_QUEUE;
 use super::safety::Risk;
@@ -15,12 +15,11 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
     let mut all = Vec::new();
     for change in &fix.changes {
         let risks = match *change {
-            Change::Rule { link, rule, new: Some(ref new) }
-                if links[link].settings.rules[rule].qos() == QoS::AtMostOnce
-                    && new.qos() > QoS::AtMostOnce =>
-            {
-                vec![of_raising_qos(system, &links[link], rule)]
+            Change::Rule { link, rule, new: Some(ref new) } => {
+                let old = &links[link].settings.rules[rule];
+                vec![of_new_rule(system, &links[link], Some(old), new)]
             }
+            Change::AddRule(link, ref new) => vec![of_new_rule(system, &links[link], None, new)],
             Change::Broker(node, BrokerOption::Persistence | BrokerOption::Location(_)) => vec![
                 of_stale_retained(system, links, node),
                 of_shared_subscription(&system.nodes[node], fix),
@@ -37,31 +36,68 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
     all
 }
 
-/// What stands against QoS 1 for a rule. A QoS 0 message is sent at once, but with QoS 1 it
-/// needs a place in flight or in the queue.
-fn of_raising_qos(system: &System, link: &Link<'_>, rule: usize) -> Option<Risk> {
-    // A broker is tight if its config lets it queue less than mosquitto does by default.
-    let is_tight = |node: &usize| {
-        let Config { settings, lines, .. } = &system.nodes[*node].conf;
-        let limits = &settings.limits;
-        let sends = [Direction::Out, Direction::In].into_iter().any(|direction| {
-            link.settings.rules[rule].goes(direction) && link.sender(direction) == Some(*node)
-        });
-        // In mosquitto, each queued QoS 0 message keeps one of the places in flight.
-        let loses_places = sends && limits.queue_qos0_messages && limits.like_mosquitto;
-        (1..USUAL_QUEUE).contains(&limits.max_queued_messages)
-            || limits.max_queued_bytes > 0 && lines.options.contains_key("max_queued_bytes")
-            || limits.memory_limit > 0 && lines.options.contains_key("memory_limit")
-            || loses_places
-    };
-
-    if let Some(node) = link.brokers().find(is_tight) {
-        return Some(Risk::TightQueue(system.nodes[node].name.clone()));
-    }
-    [Direction::Out, Direction::In]
+/// What stands against a rule that sends with QoS 1 or 2 where the `old` one did not.
+fn of_new_rule(
+    system: &System,
+    link: &Link<'_>,
+    old: Option<&BridgeRule>,
+    new: &BridgeRule,
+) -> Option<Risk> {
+    let resends =
+        |rule: &BridgeRule, direction| rule.goes(direction) && rule.qos() > QoS::AtMostOnce;
+    let directions: Vec<_> = [Direction::Out, Direction::In]
         .into_iter()
-        .filter(|direction| link.settings.rules[rule].goes(*direction))
-        .find_map(|direction| size_limit(system, link, direction))
+        .filter(|direction| {
+            resends(new, *direction) && !old.is_some_and(|old| resends(old, *direction))
+        })
+        .collect();
+    if directions.is_empty() {
+        return None;
+    }
+    // Messages that had no rule lose nothing to a tight queue.
+    let had_qos_0 = old.is_some_and(|old| old.qos() == QoS::AtMostOnce);
+    let risk_at = |link: &Link<'_>| {
+        let is_tight = |node: &usize| {
+            let sends = directions.iter().any(|direction| link.sender(*direction) == Some(*node));
+            had_qos_0 && has_tight_queue(&system.nodes[*node].conf, sends)
+        };
+        if let Some(node) = link.brokers().find(is_tight) {
+            return Some(Risk::TightQueue(system.nodes[node].name.clone()));
+        }
+        directions.iter().find_map(|direction| size_limit(system, link, *direction))
+    };
+    risk_at(link).or_else(|| {
+        of_possible_remote(system, link, |link| {
+            let refuses_qos = directions.contains(&Direction::Out)
+                && link.settings.level != ProtocolLevel::V5
+                && system.remote_limits(link).is_some_and(|limits| limits.max_qos < new.qos());
+            refuses_qos || risk_at(link).is_some()
+        })
+    })
+}
+
+/// Finds a broker that the bridge's unknown address may mean, and with which the change does harm.
+fn of_possible_remote(
+    system: &System,
+    link: &Link<'_>,
+    does_harm: impl Fn(&Link<'_>) -> bool,
+) -> Option<Risk> {
+    let mut possible = system.possible_remote_nodes(link).into_iter();
+    let (address, node) =
+        possible.find(|(_, node)| does_harm(&Link { remote_node: Some(*node), ..*link }))?;
+    Some(Risk::PossibleLimit(address.clone(), system.nodes[node].name.clone()))
+}
+
+/// Whether a broker queues less than mosquitto does by default. A QoS 0 message is sent at once, but
+/// with QoS 1 it needs a place in flight or in the queue.
+fn has_tight_queue(Config { settings, lines, .. }: &Config, sends: bool) -> bool {
+    let limits = &settings.limits;
+    // In mosquitto, each queued QoS 0 message keeps one of the places in flight.
+    let loses_places = sends && limits.queue_qos0_messages && limits.like_mosquitto;
+    (1..USUAL_QUEUE).contains(&limits.max_queued_messages)
+        || limits.max_queued_bytes > 0 && lines.options.contains_key("max_queued_bytes")
+        || limits.memory_limit > 0 && lines.options.contains_key("memory_limit")
+        || loses_places
 }
 
 /// The risk of a size limit at the receiving broker, which ends the connection over a message
@@ -93,11 +129,16 @@ pub(in crate::lint) fn of_stale_retained(
 fn of_blocked_bridge(system: &System, links: &[Link<'_>], node: usize) -> Option<Risk> {
     for link in links {
         for direction in [Direction::Out, Direction::In] {
-            if link.sender(direction) == Some(node)
-                && link.rules_for(direction).any(|(rule, _)| rule.qos() > QoS::AtMostOnce)
-                && let Some(risk) = size_limit(system, link, direction)
+            if link.sender(direction) != Some(node)
+                || link.rules_for(direction).all(|(rule, _)| rule.qos() == QoS::AtMostOnce)
             {
-                return Some(risk);
+                continue;
+            }
+            let can_block = |link: &Link<'_>| size_limit(system, link, direction).is_some();
+            let risk = size_limit(system, link, direction)
+                .or_else(|| of_possible_remote(system, link, can_block));
+            if risk.is_some() {
+                return risk;
             }
         }
     }

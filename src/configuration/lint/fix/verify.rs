@@ -6,14 +6,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinboard_messaging::mqtt::Topic;
+use twinboard_messaging::mqtt::{QoS, Topic};
 
 use super::baseline::Baseline;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
 use super::{Advised, Change, Cost, Fix, side_effects, source};
 use crate::conf::site::Source;
-use crate::lint::routing::Walks;
+use crate::lint::routing::{Hop, Walk, Walks};
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
 
@@ -188,7 +188,12 @@ impl Baseline<'_> {
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let cost = fix.cost.clone().max(cost_in_routes(&self.walks, &after));
+        let new_links: Vec<_> = fixed.links().collect();
+        let queues_less =
+            !queued_routes(&self.walks, &self.links).is_subset(&queued_routes(&after, &new_links));
+        let cost = cost_in_routes(&self.walks, &after)
+            .or(queues_less.then_some(Cost::NotQueued))
+            .max(fix.cost.clone());
         Some(Fix { cost, new_findings, is_only_advice, ..fix })
     }
 }
@@ -206,6 +211,18 @@ fn cost_in_routes(before: &Walks, after: &Walks) -> Option<Cost> {
         let topic = topics.difference(&new[route]).next()?;
         Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
     })
+}
+
+/// The routes on which a message is queued during a cut of any bridge on its way. A route is the
+/// broker where it is published, its topic there, and the broker that it reaches.
+fn queued_routes<'a>(walks: &'a Walks, links: &[Link<'_>]) -> BTreeSet<(usize, &'a Topic, usize)> {
+    let is_queued = |(walk, last): &(&Walk, &Hop)| {
+        let mut hops = std::iter::successors(Some(*last), |hop| walk.before(hop));
+        last.qos > QoS::AtMostOnce
+            && hops.all(|hop| links[hop.link].has_persistent_session(hop.direction))
+    };
+    let queued = walks.arrivals().filter(|(walk, hop)| walk.site != hop.to).filter(is_queued);
+    queued.map(|(walk, hop)| (walk.site, &walk.topic, hop.to)).collect()
 }
 
 /// The topics under which each message arrives, by the broker where it is published, its topic

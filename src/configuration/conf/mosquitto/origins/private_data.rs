@@ -70,6 +70,8 @@ pub(crate) struct Advice {
     /// What the comments in all files of the broker allow, also in its ACL and its compose file.
     pub allowed: Vec<AllowedLine>,
     pub corrections: Corrections,
+    /// The line of `log_dest file`. The line numbers of the options have only the last `log_dest`.
+    pub log_file_line: Option<usize>,
 }
 
 /// Which software the real broker is, where it runs, and how it is reached.

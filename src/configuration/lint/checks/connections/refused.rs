@@ -20,6 +20,9 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     find,
 };
 
+/// Mosquitto raises a shorter `keepalive_interval` to this.
+const MIN_KEEPALIVE_S: u16 = 5;
+
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
     for link in &links {
@@ -67,6 +70,16 @@ fn find(system: &System, found: &mut Findings) {
                 | Refusal::WillSize
                 | Refusal::ServiceWillTopic,
             ) => ("notifications", write_no_state.as_str()),
+            Some(Refusal::KeepAlive)
+                if system
+                    .remote_limits(link)
+                    .is_some_and(|limits| limits.max_keepalive_s <= MIN_KEEPALIVE_S) =>
+            {
+                (
+                    "keepalive_interval",
+                    "raise the remote broker's `max_keepalive` well above the bridge's keep-alive",
+                )
+            }
             Some(Refusal::KeepAlive) => (
                 "keepalive_interval",
                 // At the limit, mosquitto's ring of deadlines wraps around, and it may drop the bridge

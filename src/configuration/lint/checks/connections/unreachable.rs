@@ -248,7 +248,10 @@ fn address_problem<'a>(
     let by_hand = |words: &str| (link.conf, Correction::by_hand(words));
     let has_tls = link.settings.tls.is_some() || link.lines.options.contains_key("bridge_psk");
     let lead = link.conf.site().and_then(|site| site.leads.get(address));
-    if address.is_loopback() && link.conf.container().is_some() && lead == Some(&Lead::Outside) {
+    if address.is_loopback()
+        && link.conf.container().is_some()
+        && matches!(lead, Some(Lead::Outside | Lead::ToldOutside))
+    {
         let fix = "write the name of the other service with the port of its `listener`, or `host.docker.internal` \
              for the machine";
         return Some((

@@ -1,0 +1,61 @@
+//! Finds the fixes that a bridge's persistent session defeats. A simulation begins with empty
+//! brokers, but the real ones may have run with the old files.
+
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, Direction};
+
+use super::{BridgeOption, Change};
+use crate::conf::site::Image;
+use crate::lint::system::{Link, System};
+
+/// The end of the advice for such a fix.
+pub(super) const ADVICE: &str = "; if the bridge has run before, connect it once with \
+                                 `cleansession true`, which drops its queues";
+
+/// Whether these changes take effect only in a new session of a bridge.
+pub(super) fn defeats(system: &System, links: &[Link<'_>], changes: &[Change]) -> bool {
+    changes.iter().any(|change| match *change {
+        Change::Rule { link, rule, ref new } => {
+            let link = &links[link];
+            let old = &link.settings.rules[rule];
+            link.conf.settings.limits.like_mosquitto
+                && !removes_bridge(link, changes)
+                && (keeps_subscription(link, old, new.as_ref())
+                    || keeps_refused_message(system, link, old))
+        }
+        Change::Bridge(link, BridgeOption::TryPrivate) => keeps_options(system, &links[link]),
+        _ => false,
+    })
+}
+
+fn removes_bridge(link: &Link<'_>, changes: &[Change]) -> bool {
+    let removed_rules = changes.iter().filter(
+        |change| matches!(change, Change::Rule { link: number, new: None, .. } if *number == link.number),
+    );
+    removed_rules.count() == link.settings.rules.len()
+}
+
+/// Mosquitto unsubscribes at the remote broker only from the topics of its `out` rules.
+fn keeps_subscription(link: &Link<'_>, old: &BridgeRule, new: Option<&BridgeRule>) -> bool {
+    let is_given_up = old.goes(Direction::In) && !new.is_some_and(|new| new.goes(Direction::In));
+    let unsubscribes = new.is_some() && link.settings.attempt_unsubscribe;
+    is_given_up && !unsubscribes && link.has_persistent_session(Direction::In)
+}
+
+/// A saved message keeps the QoS for which the remote broker ends each connection.
+fn keeps_refused_message(system: &System, link: &Link<'_>, old: &BridgeRule) -> bool {
+    old.goes(Direction::Out)
+        && link.settings.level != ProtocolLevel::V5
+        && link.conf.settings.persistence
+        && link.has_persistent_session(Direction::Out)
+        && system.remote_limits(link).is_some_and(|limits| old.qos() > limits.max_qos)
+}
+
+/// When a subscription is repeated, mosquitto 2.0 renews its QoS, but not its options, such as
+/// no-local. [mosquitto 2.0.21, `src/subs.c`]
+fn keeps_options(system: &System, link: &Link<'_>) -> bool {
+    let may_be_old = system.remote_node(link).is_none_or(|remote| {
+        remote.conf.settings.limits.like_mosquitto && remote.conf.image() != Some(Image::V2_1)
+    });
+    may_be_old && link.has_persistent_session(Direction::In)
+}
