@@ -118,6 +118,7 @@ impl Correction {
         let below = Panel::bottom("mistakes").frame(Frame::new()).show_separator_line(false);
         let saves = below.resizable(false).show(ui, |ui| self.show_result(ui)).inner;
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui));
+        self.chooser.open_dropped(ui, false);
         if let Some(choice) = self.chooser.show(ui) {
             return Some(AfterCorrection::OpenAnother(choice, self.chooser.chosen_engine.take()));
         }
