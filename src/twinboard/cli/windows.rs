@@ -357,7 +357,8 @@ impl SimWindows {
         };
         let options = gui::Options {
             title: format!("{} in simulated time", system.title),
-            one_window: self.one_window,
+            one_window: self.one_window
+                || std::env::var_os(ONE_WINDOW).is_some_and(|it| it == "true"),
             source: Some(source),
             ..gui::Options::default()
         };
@@ -427,6 +428,7 @@ fn show_simulated(
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
     signals::on_stop_of_simulation(quit(&worker.requests))?;
+    let variables = options.one_window.then(|| (ONE_WINDOW, "true".into()));
     let keeper = keeper.map(Arc::new);
     let data_keeper = keeper.clone().map(|keeper| keeper as Arc<dyn DataKeeper>);
     let private = gui::PrivateOptions { only: None, data_keeper };
@@ -436,7 +438,7 @@ fn show_simulated(
     match shown? {
         Some(next) => {
             let engines = keeper.map(|keeper| keeper.engines_for(&next)).unwrap_or_default();
-            open_next(&next, &engines, &[])
+            open_next(&next, &engines, variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),
     }
