@@ -293,3 +293,27 @@ impl SensorPipe {
         errln!("twinboard: line {} of the input: {why}", self.line_number);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use twinboard_messaging::program::sensors::CARD1;
+
+    use super::*;
+
+    #[test]
+    fn merged_lines_set_each_sensor_once_to_its_last_value() {
+        let setup = Setup::parse(&CARD1, "card1", "").expect("a program");
+        let (mut pipe, _) = SensorPipe::new(NodeName::new("card1"), &setup, false).expect("a pipe");
+        for sensor in 1..=3 {
+            pipe.lines.update(&sensor.into(), Some(true), None);
+        }
+        let lines = [
+            r#"{"sensor_1": false, "sensor_2": false}"#,
+            r#"{"sensor_3": false}"#,
+            r#"{"sensor_1": true, "sensor_2": null, "sensor_3": false}"#,
+        ];
+        let (world, _requests) = unbounded();
+        pipe.set_sensors(&lines.map(str::to_owned), &world);
+        assert_eq!(pipe.pending, [2.into(), 3.into()]);
+    }
+}

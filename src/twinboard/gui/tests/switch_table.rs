@@ -11,11 +11,12 @@ use std::collections::BTreeSet;
 use twinboard_configuration::conf::node_switch::NodeSwitch::{
     self, Disk, PersistentSession, Qos, Retain,
 };
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::{Condition, PrivateStep};
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::to_command;
 use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::condition::unmet_reason;
 use twinboard_execution::world::reading::lost_states::lost_states;
 use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::random::Random;
@@ -279,9 +280,11 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
 fn a_click_with_qos_0_waits_only_for_a_connection() {
     for (monitor, sensor) in [(CARD1, 1), (CARD2, 5)] {
         let mut lab = lab_with(&[(monitor, Qos(QoS::AtMostOnce))], false);
-        assert!(window(lab.cut(monitor).click(monitor, sensor)).shows_part("not acknowledged"));
-        assert!(!window(lab.mend(monitor)).shows_part("not acknowledged"), "{monitor}");
-        assert!(!window(lab.click(monitor, sensor)).shows_part("not acknowledged"), "{monitor}");
+        let waits = |lab: &mut SimLab| unmet_reason(&Condition::Quiet, &lab.snapshot());
+        let why = waits(lab.cut(monitor).click(monitor, sensor)).expect("the click waits");
+        assert!(why.contains("is not sent yet"), "{why}");
+        assert_eq!(waits(lab.mend(monitor)), None);
+        assert_eq!(waits(lab.click(monitor, sensor)), None);
     }
 }
 
