@@ -485,10 +485,10 @@ fn a_plugin_makes_no_other_line_an_ignored_one() {
     }
 }
 
-/// Two brokers whose bridges have public addresses. `hub` listens on the port of the edge's address.
+/// Two brokers whose bridges have public addresses. The edge's address has another port than `hub`, as behind a router.
 fn with_unknown_address(rule: &str, of_hub: &str, arguments: &[&str]) -> String {
     let edge =
-        format!("{OPEN}persistence true\nconnection up\naddress one.example.org:1884\n{rule}\n");
+        format!("{OPEN}persistence true\nconnection up\naddress one.example.org:8884\n{rule}\n");
     let hub = format!(
         "listener 1884\nallow_anonymous true\npersistence true\n{of_hub}\n\
          connection down\naddress two.example.org:1883\ntopic b out 1\n"
@@ -498,12 +498,12 @@ fn with_unknown_address(rule: &str, of_hub: &str, arguments: &[&str]) -> String 
 
 #[test]
 fn qos_1_is_not_applied_where_an_unknown_address_may_be_a_broker_with_limits() {
-    const CONDITION: &str = "if one.example.org:1884 is `hub`";
+    const CONDITION: &str = "if one.example.org:8884 is `hub`";
     const APPLIED: &str = "+topic a out 1";
     for limit in ["max_packet_size 1000", "max_queued_messages 5", "max_qos 0"] {
         let fixed = with_unknown_address("topic a out", limit, &["check", "--fix"]);
         assert_says(&fixed, &[CONDITION], &[APPLIED]);
-        let arguments = ["check", "--fix", "--address=one.example.org:1884=simulated"];
+        let arguments = ["check", "--fix", "--address=one.example.org:8884=simulated"];
         assert_says(
             &with_unknown_address("topic a out", limit, &arguments),
             &[APPLIED],
@@ -537,17 +537,39 @@ fn a_new_rule_or_direction_names_the_size_limit_that_can_block_its_bridge() {
 }
 
 #[test]
-fn of_two_ways_the_one_that_queues_its_messages_stays() {
+fn of_two_ways_the_better_one_stays() {
     let down = |lines| format!("connection down\naddress edge:1883\n{lines}");
     for (up, of_hub, removed) in [
         ("topic a out 0", down("topic a in 1"), "./edge.conf:4"),
         ("topic a out 1\ncleansession true", down("topic a in 1"), "./edge.conf:4"),
         ("topic a out 1\nlocal_cleansession true", down("topic a in 2"), "./edge.conf:4"),
+        ("topic a out 1\nstart_type lazy", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1", down("topic a in 2"), "./edge.conf:4"),
+        ("topic a out 1", down("topic a in 1\nnotification_topic state"), "./edge.conf:4"),
         ("topic a out 1", down("topic a in 0"), "line 4"),
         ("topic a out 1", down("topic a in 1\ncleansession true"), "line 4"),
     ] {
         let advice = format!("fix: remove the bridge that begins in {removed}\n");
         assert_says(&of_edge_and_hub(up, &of_hub, &["check"]), &[&advice], &[]);
+    }
+}
+
+#[test]
+fn a_removed_bridge_names_the_state_that_stays_behind() {
+    let up = "topic a out 1\nnotification_topic up";
+    let down = "connection down\naddress edge:1883\ntopic a in 1\nnotification_topic down";
+    assert_says(&of_edge_and_hub(up, down, &["check"]), &["its state on `down` stays 0"], &[]);
+}
+
+#[test]
+fn the_advice_for_logins_fits_the_listeners() {
+    let tls = "listener 8883\ncafile /ca\ncertfile /crt\nkeyfile /key\n";
+    for (conf, said, not_said) in [
+        (format!("{tls}require_certificate true"), "`use_identity_as_username true`", "everybody"),
+        (tls.to_owned(), "lets everybody in", "use_identity"),
+        (format!("per_listener_settings true\n{OPEN}"), "below each such", "each `listener`"),
+    ] {
+        assert_says(&answer(&[("a.conf", &conf)], &["check"]), &[said], &[not_said]);
     }
 }
 

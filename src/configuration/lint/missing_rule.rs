@@ -148,8 +148,16 @@ fn possible_way_back<'a>(
 ) -> Option<(&'a Address, &'a str)> {
     let has_bridge =
         |node| links.iter().any(|other| other.local_node == node && other.service().is_none());
+    let listens_at = |address: &Address, node: usize| {
+        let conf = &system.nodes[node].conf;
+        let port = conf
+            .container()
+            .map_or(Some(address.port), |container| container.port_behind(address.port));
+        conf.reach().iter().any(|reach| reach.from_network && Some(reach.listener.port) == port)
+    };
     let mut possible = system.possible_remote_nodes(link).into_iter();
-    let (address, node) = possible.find(|(_, node)| has_bridge(*node))?;
+    let (address, node) =
+        possible.find(|(address, node)| has_bridge(*node) && listens_at(address, *node))?;
     Some((address, &system.nodes[node].name))
 }
 

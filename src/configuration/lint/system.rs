@@ -245,7 +245,7 @@ impl System {
     }
 
     /// The brokers of the system that an unknown address of a bridge may mean, each with that
-    /// address. They accept connections from other machines on its port.
+    /// address. The port need not be theirs, because a router may forward it.
     pub(super) fn possible_remote_nodes<'a>(&self, link: &Link<'a>) -> Vec<(&'a Address, usize)> {
         if link.remote_node.is_some() || link.service().is_some() {
             return Vec::new();
@@ -299,14 +299,10 @@ impl Node {
         Reachable { name: &self.name, listeners: &self.conf.listeners }
     }
 
-    /// Whether it listens for other machines on the port of this address, and does not itself connect to it.
+    /// Whether it listens for other machines, and does not itself connect to this address.
     fn may_have(&self, address: &Address) -> bool {
-        let Self { conf, .. } = self;
-        let port = conf
-            .container()
-            .map_or(Some(address.port), |container| container.port_behind(address.port));
-        conf.reach().iter().any(|reach| reach.from_network && Some(reach.listener.port) == port)
-            && conf.settings.bridges.iter().all(|bridge| !bridge.addresses.contains(address))
+        self.conf.reach().iter().any(|reach| reach.from_network)
+            && self.conf.settings.bridges.iter().all(|bridge| !bridge.addresses.contains(address))
     }
 }
 

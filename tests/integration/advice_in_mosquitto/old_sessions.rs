@@ -1,9 +1,12 @@
 //! Advice is followed in brokers that have run with the old files. It asks for a clean session exactly
 //! where the bridge's old session would defeat it.
 
+use std::net::TcpListener;
+use std::path::Path;
+
 use twinboard::mqtt::QoS;
 
-use super::settings::{pair, replace};
+use super::settings::{pair, replace, wait_for};
 use super::{assert_crosses, connect, mosquittos};
 use crate::common::answer::{answer_in, assert_says, folder};
 use crate::common::client::ClientEvent;
@@ -24,7 +27,7 @@ fn copies(topic: &str, from: &Process, edge: &Process, hub: &Process) -> usize {
     publisher.finish().expect("a handshake");
     // These two messages follow all copies, there and back.
     subscriber.publish("ping", "last", QoS::AtLeastOnce, false).expect("a connection");
-    super::settings::wait_for("last", &mut at_hub);
+    wait_for("last", &mut at_hub);
     at_hub.publish("pong", "end", QoS::AtLeastOnce, false).expect("a connection");
     let mut copies = 0;
     loop {
@@ -37,17 +40,26 @@ fn copies(topic: &str, from: &Process, edge: &Process, hub: &Process) -> usize {
 }
 
 /// Restarts the edge with a changed file, and waits until its bridge has subscribed.
-fn restart(edge: &mut Process, hub: &Process, file: &std::path::Path, (old, new): (&str, &str)) {
+fn restart(edge: &mut Process, hub: &Process, file: &Path, (old, new): (&str, &str)) {
     edge.end(true);
     replace(file, old, new);
     edge.start();
-    // The message `ping` leaves after the bridge's SUBSCRIBEs.
-    copies("none", edge, edge, hub);
+    wait_for_subscriptions(edge, hub);
 }
 
-fn connect_once_with_a_clean_session(edge: &mut Process, hub: &Process, file: &std::path::Path) {
+/// A new retained message on the bridge's last `in` topic arrives when it has all its subscriptions.
+fn wait_for_subscriptions(edge: &Process, hub: &Process) {
+    let new = format!("for process {}", edge.id());
+    let mut subscriber = connect("waiting", edge);
+    subscriber.subscribe("pong", QoS::AtMostOnce).expect("a subscription");
+    let mut publisher = connect("marking", hub);
+    publisher.publish("pong", &new, QoS::AtLeastOnce, true).expect("a connection");
+    wait_for(&new, &mut subscriber);
+}
+
+fn connect_once_with_a_clean_session(edge: &mut Process, hub: &Process, file: &Path) {
     restart(edge, hub, file, ("connection up\n", "connection up\ncleansession true\n"));
-    restart(edge, hub, file, ("cleansession true\n", ""));
+    restart(edge, hub, file, ("\ncleansession true\n", "\n"));
 }
 
 #[test]
@@ -81,7 +93,7 @@ fn an_old_subscription_ends_with_the_advised_clean_session() {
             assert_says(&answer_in(folder.path(), &["check"]).0, &[advice, NEW_SESSION], &[]);
             hub.start();
             edge.start();
-            copies("none", &edge, &edge, &hub);
+            wait_for_subscriptions(&edge, &hub);
             let count =
                 |edge: &Process| copies("t/a", if is_from_hub { &hub } else { edge }, edge, &hub);
             restart(&mut edge, &hub, &file, edit);
@@ -114,22 +126,36 @@ fn a_removed_out_rule_needs_no_clean_session() {
 #[test]
 #[ignore = "needs three versions of mosquitto"]
 fn a_saved_message_that_the_hub_refuses_goes_with_the_advised_clean_session() {
-    for (program, version) in mosquittos() {
+    let cases = mosquittos()
+        .into_iter()
+        .flat_map(|it| [(it.clone(), ""), (it, "local_cleansession false")]);
+    for ((program, version), local) in cases {
         let folder = folder(&[]);
         let file = folder.path().join("edge.conf");
-        let lines = format!("topic t out 2\n{MARKS}\npersistence true");
+        let lines = format!("topic t out 2\n{MARKS}\npersistence true\n{local}");
         let [mut edge, mut hub] = pair(&program, folder.path(), &lines, "max_qos 1");
-        let advice = ["write `topic t out 1`", NEW_SESSION];
-        assert_says(&answer_in(folder.path(), &["check"]).0, &advice, &[]);
+        let (said, _) = answer_in(folder.path(), &["check"]);
+        assert_says(&said, &["write `topic t out 1`", NEW_SESSION], &[]);
+        // Mosquitto 2.1.2 can crash if it is stopped while it looks up the bridge's address. So the
+        // bridge first gets a connection to another port, which never answers.
+        let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let [to_hub, to_silent] = [hub.address(), silent.local_addr().expect("an address")]
+            .map(|it| format!("address {it}"));
+        replace(&file, &to_hub, &to_silent);
         edge.start();
+        let _connection = silent.accept().expect("the bridge connects");
         let mut publisher = connect("publisher", &edge);
         publisher.publish("t", "refused", QoS::ExactlyOnce, false).expect("a connection");
         publisher.finish().expect("a handshake");
         edge.end(true);
+        replace(&file, &to_silent, &to_hub);
         hub.start();
         replace(&file, "topic t out 2", "topic t out 1");
+        if said.contains("and `local_cleansession true`") {
+            replace(&file, "local_cleansession false", "local_cleansession true");
+        }
         connect_once_with_a_clean_session(&mut edge, &hub, &file);
-        eprintln!("following {version}");
+        eprintln!("following {version}: {local}");
         assert_crosses("t", true, &edge, &hub);
     }
 }

@@ -2,6 +2,7 @@
 //! state, and a rule may be turned round.
 
 use std::path::Path;
+use std::process::Command;
 
 use twinboard::mqtt::QoS;
 
@@ -97,6 +98,30 @@ fn conf_d_is_warned_of_each_option_that_its_main_file_may_have_too() {
             assert_eq!(start(&line).is_err(), is_refused, "{program}: {line}");
             assert_eq!(start(""), Ok(()), "{program}: {line}");
         }
+    }
+}
+
+#[test]
+#[ignore = "needs three versions of mosquitto"]
+fn a_new_password_keeps_the_other_users() {
+    let port = free_port();
+    let folder = folder(&[("users", &format!("# A comment\n\n{USER}bob:secret\n"))]);
+    let users = folder.path().join("users");
+    let conf = format!("user root\nlistener {port} 127.0.0.1\npassword_file {}\n", shown(&users));
+    std::fs::write(folder.path().join("a.conf"), &conf).expect("a file");
+    let (said, _) = answer_in(folder.path(), &["check"]);
+    assert_says(&said, &["replace this line: run `mosquitto_passwd -c NEW_FILE USER`"], &[]);
+    let new = folder.path().join("new");
+    let made =
+        Command::new("mosquitto_passwd").args(["-c", "-b"]).arg(&new).args(["bob", "b"]).status();
+    assert!(made.expect("it is installed").success());
+    replace(&users, "bob:secret\n", &std::fs::read_to_string(new).expect("a file"));
+    for (program, _) in mosquittos() {
+        let mut broker = Process::with_file(&program, folder.path(), "a.conf", port, &conf);
+        broker.start();
+        connect("old", &broker);
+        let mut bob = Client::new("bob", true).with_login("bob", "b");
+        bob.connect(broker.address()).expect("a connection");
     }
 }
 

@@ -142,17 +142,19 @@ fn unmatched_users(users: &Users, acl: &Acl) -> impl Iterator<Item = Mistake> {
     // The password file may serve other brokers, too. So this is reported only if no user has a
     // rule.
     let without_rules = if without_rules.len() == users.len() { without_rules } else { Vec::new() };
+    let add_them = format!("correct their names, or add them: {}", files::NEW_PASSWORD_LINE);
     let remarks = [
         (
             without_password,
             "have ACL rules but are not in the password file, so they cannot log in",
-            "add them with `mosquitto_passwd FILE USER`, or correct their names",
+            add_them,
         ),
         (
             without_rules,
             "have a password but no ACL rule, so they cannot use any topic",
             "add `user NAME` and its `topic` lines: rules above the first `user` apply only to \
-             clients without a user name",
+             clients without a user name"
+                .to_owned(),
         ),
     ];
     remarks.into_iter().filter(|(names, ..)| !names.is_empty()).map(|(names, what, help)| {
@@ -389,7 +391,8 @@ impl AccessSection<'_> {
             };
             let line =
                 reader.config.security_plugin_line().map_or(line, |number| reader.line(number));
-            let note = reader.mistake(&line, self.refusal_of_all_clients(reader, only_at));
+            let refusal = self.refusal_of_all_clients(reader, only_at, &by_password);
+            let note = reader.mistake(&line, refusal);
             if !reader.config.notes.contains(&note) {
                 reader.config.notes.push(note);
             }
@@ -412,11 +415,13 @@ impl AccessSection<'_> {
         }
     }
 
-    /// The note that nobody can log in, either at one listener or at the whole broker.
+    /// The note that nobody can log in, either at one listener or at the whole broker. `listeners`
+    /// are the lines of those that require a password.
     fn refusal_of_all_clients(
         &self,
         reader: &ConfReader<'_>,
         only_at: Option<TcpListenerRef>,
+        listeners: &[usize],
     ) -> Mistake {
         if reader.config.has_security_plugin() {
             let what =
@@ -431,6 +436,11 @@ impl AccessSection<'_> {
         let what = format!("{subject} refuses every client: it requires a password, and has none");
         let help = if self.password_file.is_some() {
             "add a user to the password file: `mosquitto_passwd FILE USER`"
+        } else if !listeners.is_empty()
+            && listeners.iter().all(|line| reader.listeners.requires_certificate(*line))
+        {
+            "add `use_identity_as_username true` below `require_certificate`, so that a client's \
+             certificate is its login"
         } else {
             "add a `password_file` below this line, or write `allow_anonymous true`, which lets \
              everybody in; without that, each client and bridge needs a login"

@@ -300,6 +300,11 @@ impl Listeners {
         self.transports_of(index).next().is_some_and(TransportOptions::certificates_name_users)
     }
 
+    pub(super) fn requires_certificate(&self, line: usize) -> bool {
+        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
+        self.transports_of(index).next().is_some_and(|options| options.require_certificate)
+    }
+
     /// Whether the listener in this line lacks its certificate or its key.
     pub(super) fn has_half_certificate(&self, line: usize) -> bool {
         let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();

@@ -36,7 +36,7 @@ pub(super) struct TransportOptions {
     keyfile: Option<PathBuf>,
     crlfile: Option<PathBuf>,
     oldest: TlsVersion,
-    require_certificate: bool,
+    pub(super) require_certificate: bool,
     /// The place of `use_identity_as_username true`.
     use_identity: Option<Mistake>,
     /// The place of `use_subject_as_username true`.

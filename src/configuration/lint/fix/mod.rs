@@ -20,6 +20,7 @@ mod edit;
 mod old_session;
 pub(super) mod preview;
 pub(super) mod proposals;
+mod route_cost;
 pub mod safety;
 pub(super) mod side_effects;
 pub(super) mod verify;
@@ -52,7 +53,7 @@ pub struct Fix {
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
     /// See [`old_session`].
-    needs_new_session: bool,
+    new_session: Option<&'static str>,
     /// Whether a bridge that it changes works only with MQTT 5.
     needs_mqtt_5: bool,
     new_findings: NewFindings,
@@ -103,9 +104,17 @@ enum Cost {
     NoInflightLimit,
     /// A bridge keeps QoS 2, and no longer sends its state.
     Qos2WithoutState,
+    /// A message still reaches a broker, but its best way there is gone.
+    WorseWay {
+        topic: Topic,
+        to: String,
+        how: &'static str,
+    },
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
+    /// A bridge is removed whose state somebody reads, on this topic.
+    StateStaysDown(Topic),
     NoBridgeState,
     NoStateAtAll,
     /// A message no longer reaches a broker under this topic.
@@ -149,6 +158,8 @@ impl fmt::Display for Cost {
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }
+            Self::WorseWay { topic, to, how } => write!(f, "then `{topic}` reaches `{to}` {how}"),
+            Self::StateStaysDown(topic) => write!(f, "then its state on `{topic}` stays 0"),
             Self::NoStateAtAll => f.write_str(
                 "then no broker gets the state of the bridge; `notifications_local_only true` \
                  keeps it for local programs",
@@ -196,7 +207,7 @@ impl Fix {
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
         let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
-        let needs_new_session = old_session::defeats(system, links, changes);
+        let new_session = old_session::advice(system, links, changes);
         let needs_mqtt_5 = changes.iter().any(
             |change| matches!(change, Change::Bridge(link, _) if system.needs_mqtt_5(&links[*link])),
         );
@@ -211,7 +222,7 @@ impl Fix {
             changes,
             cost,
             bad_location,
-            needs_new_session,
+            new_session,
             needs_mqtt_5,
             ..Self::default()
         };
@@ -276,8 +287,10 @@ impl Fix {
                 | Cost::NoReturn
                 | Cost::NoInflightLimit,
             ) => 0,
-            Some(Cost::Qos2WithoutState | Cost::Duplicates | Cost::NotQueued) => 1,
-            Some(Cost::NoBridgeState | Cost::NoStateAtAll) => 2,
+            Some(
+                Cost::Qos2WithoutState | Cost::WorseWay { .. } | Cost::Duplicates | Cost::NotQueued,
+            ) => 1,
+            Some(Cost::StateStaysDown(_) | Cost::NoBridgeState | Cost::NoStateAtAll) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
         }
     }
@@ -337,7 +350,7 @@ impl Fix {
             words += &format!("; but {risk}");
         }
         let new = self.new_findings(proof).words("then");
-        let session = if self.needs_new_session { old_session::ADVICE } else { "" };
+        let session = self.new_session.unwrap_or_default();
         format!("{words}{cost}{version}{location}{session}{new}")
     }
 

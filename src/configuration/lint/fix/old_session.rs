@@ -8,23 +8,34 @@ use super::{BridgeOption, Change};
 use crate::conf::site::Image;
 use crate::lint::system::{Link, System};
 
-/// The end of the advice for such a fix.
-pub(super) const ADVICE: &str = "; if the bridge has run before, connect it once with \
-                                 `cleansession true`, which drops its queues";
+const CLEAN_SESSION: &str = "; if the bridge has run before, connect it once with `cleansession true`, which drops its queues";
+const CLEAN_SESSIONS: &str = "; if the bridge has run before, connect it once with `cleansession \
+                              true` and `local_cleansession true`, which drops its queues";
 
-/// Whether these changes take effect only in a new session of a bridge.
-pub(super) fn defeats(system: &System, links: &[Link<'_>], changes: &[Change]) -> bool {
-    changes.iter().any(|change| match *change {
+/// The end of the advice, if these changes take effect only in a new session of a bridge.
+pub(super) fn advice(
+    system: &System,
+    links: &[Link<'_>],
+    changes: &[Change],
+) -> Option<&'static str> {
+    changes.iter().find_map(|change| match *change {
         Change::Rule { link, rule, ref new } => {
             let link = &links[link];
             let old = &link.settings.rules[rule];
-            link.conf.settings.limits.like_mosquitto
-                && !removes_bridge(link, changes)
-                && (keeps_subscription(link, old, new.as_ref())
-                    || keeps_refused_message(system, link, old))
+            if !link.conf.settings.limits.like_mosquitto || removes_bridge(link, changes) {
+                None
+            } else if keeps_refused_message(system, link, old) {
+                // Unless it is written, `local_cleansession` follows `cleansession`.
+                let is_written = link.lines.options.contains_key("local_cleansession");
+                Some(if is_written { CLEAN_SESSIONS } else { CLEAN_SESSION })
+            } else {
+                keeps_subscription(link, old, new.as_ref()).then_some(CLEAN_SESSION)
+            }
         }
-        Change::Bridge(link, BridgeOption::TryPrivate) => keeps_options(system, &links[link]),
-        _ => false,
+        Change::Bridge(link, BridgeOption::TryPrivate) => {
+            keeps_options(system, &links[link]).then_some(CLEAN_SESSION)
+        }
+        _ => None,
     })
 }
 

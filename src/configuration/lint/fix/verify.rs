@@ -4,16 +4,13 @@
 //! The changes are a fix if their finding is gone, and no new one has appeared. If each proposal
 //! brings a new finding, the first that helps is only advised, and names what it brings.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use twinboard_messaging::mqtt::{QoS, Topic};
+use std::collections::BTreeSet;
 
 use super::baseline::Baseline;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
-use super::{Advised, Change, Cost, Fix, side_effects, source};
+use super::{Advised, Change, Fix, side_effects, source};
 use crate::conf::site::Source;
-use crate::lint::routing::{Hop, Walk, Walks};
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
 
@@ -188,49 +185,7 @@ impl Baseline<'_> {
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let new_links: Vec<_> = fixed.links().collect();
-        let queues_less =
-            !queued_routes(&self.walks, &self.links).is_subset(&queued_routes(&after, &new_links));
-        let cost = cost_in_routes(&self.walks, &after)
-            .or(queues_less.then_some(Cost::NotQueued))
-            .max(fix.cost.clone());
+        let cost = fix.cost.clone().max(self.cost_in_routes(&fixed, &after));
         Some(Fix { cost, new_findings, is_only_advice, ..fix })
     }
-}
-
-/// The worst thing that happens to a message which has reached another broker before.
-fn cost_in_routes(before: &Walks, after: &Walks) -> Option<Cost> {
-    let old = reached(before);
-    let new = reached(after);
-    let name = |site: usize| before.names[site].clone();
-    if let Some(&(from, topic, to)) = old.keys().find(|route| !new.contains_key(*route)) {
-        return Some(Cost::Stops { topic: topic.clone(), from: name(from), to: name(to) });
-    }
-    old.iter().find_map(|(route, topics)| {
-        let (_, _, to) = *route;
-        let topic = topics.difference(&new[route]).next()?;
-        Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
-    })
-}
-
-/// The routes on which a message is queued during a cut of any bridge on its way. A route is the
-/// broker where it is published, its topic there, and the broker that it reaches.
-fn queued_routes<'a>(walks: &'a Walks, links: &[Link<'_>]) -> BTreeSet<(usize, &'a Topic, usize)> {
-    let is_queued = |(walk, last): &(&Walk, &Hop)| {
-        let mut hops = std::iter::successors(Some(*last), |hop| walk.before(hop));
-        last.qos > QoS::AtMostOnce
-            && hops.all(|hop| links[hop.link].has_persistent_session(hop.direction))
-    };
-    let queued = walks.arrivals().filter(|(walk, hop)| walk.site != hop.to).filter(is_queued);
-    queued.map(|(walk, hop)| (walk.site, &walk.topic, hop.to)).collect()
-}
-
-/// The topics under which each message arrives, by the broker where it is published, its topic
-/// there, and the broker that it reaches.
-fn reached(walks: &Walks) -> BTreeMap<(usize, &Topic, usize), BTreeSet<&Topic>> {
-    let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for (walk, hop) in walks.arrivals().filter(|(walk, hop)| walk.site != hop.to) {
-        all.entry((walk.site, &walk.topic, hop.to)).or_default().insert(&hop.topic);
-    }
-    all
 }

@@ -29,12 +29,16 @@ const PERMISSIONS: [(&str, Permission); 4] = [
     ("deny", Permission::Deny),
 ];
 
+/// Given the user's own file, `mosquitto_passwd` 2.0.11 drops all users from its first comment or empty line on.
+pub(super) const NEW_PASSWORD_LINE: &str =
+    "run `mosquitto_passwd -c NEW_FILE USER`, and copy that file's line";
+
 /// Parses a password file. No remark quotes its line, which could contain a password.
 pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
     let mut users = Users::new();
     let mut remarks = Vec::new();
     let mut lines = BTreeMap::new();
-    let new_password = "give the user a password with `mosquitto_passwd FILE USER`";
+    let new_password = format!("replace this line: {NEW_PASSWORD_LINE}");
     for (raw, number) in text.lines().zip(1..) {
         let mut remark = |remark| remarks.push(Mistake { line: Some(number), ..remark });
         let line = raw.trim_start_matches(MARK);
@@ -44,7 +48,7 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
         let mut fields = raw.split(':').map(str::trim_ascii);
         let (Some(written), Some(hash)) = (fields.next(), fields.next()) else {
             if !line.trim_start().starts_with('#') {
-                remark(Mistake::misleading("this line has no `:`, and is ignored", new_password));
+                remark(Mistake::misleading("this line has no `:`, and is ignored", &new_password));
             }
             continue;
         };
@@ -63,7 +67,7 @@ pub(super) fn parse_users(text: &str) -> (Users, Remarks) {
                  `mosquitto_passwd`"
             );
             remark(
-                Mistake::refused(what, new_password).with_cause(first_odd(raw.trim_ascii_end())),
+                Mistake::refused(what, &new_password).with_cause(first_odd(raw.trim_ascii_end())),
             );
         } else if let Some(odd) = first_odd_in(raw, written) {
             let what = format!(

@@ -92,7 +92,9 @@ fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> Correct
         ),
     };
     let place = if is_in_container && !has_users { " that the container can read" } else { "" };
-    let words = format!("{passwords}{place}; then each client needs a login{rights}{more}");
+    let is_per_listener = conf.origins.access.per_listener.is_some() && !has_users;
+    let each = if is_per_listener { ", below each such `listener`" } else { "" };
+    let words = format!("{passwords}{place}{each}; then each client needs a login{rights}{more}");
     match login {
         Some(line) if has_users => Correction::new(*line, Action::SetValue("false"), words),
         _ => Correction::by_hand(words),
