@@ -53,6 +53,9 @@ impl WorldBackend for World {
     }
 
     async fn replace_system(&mut self, system: Arc<System>) -> Result<(), String> {
+        if self.lock.is_some() {
+            self.data.note_added_boards(&self.system, &system);
+        }
         self.place(system).await.map_err(|error| error.to_string())
     }
 

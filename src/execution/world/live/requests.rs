@@ -92,6 +92,7 @@ impl World {
         let copy = |world: &mut Self| {
             if world.data.state().exists() {
                 data.copy_state_from(&world.data.state(), world.local_time()).map_err(failed)?;
+                data.forget_added_boards();
             }
             if archives_old {
                 world.data.archive_state(world.local_time()).map_err(failed)?;

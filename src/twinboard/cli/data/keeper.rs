@@ -1,6 +1,7 @@
 //! Tells the windows what their start has found, and follows their system from one data folder to
 //! the next, at each *Save as*.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -147,8 +148,14 @@ impl DataKeeper for Keeper {
     fn saved(&self, files: &Folder) {
         // Files that were saved in simulated time have not made the data.
         if self.is_live() {
-            SavedFiles::note(&self.present.lock(), files);
+            let data = self.present.lock();
+            SavedFiles::note(&data, files);
+            data.forget_added_boards();
         }
+    }
+
+    fn added_boards(&self) -> BTreeSet<String> {
+        self.present.lock().added_boards()
     }
 
     fn choose_engine(&self, engine: Option<Engine>) {

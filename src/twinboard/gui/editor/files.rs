@@ -119,9 +119,6 @@ pub(crate) struct Files {
     pub(super) running: Texts,
     /// Their system; none before the first change.
     pub running_system: Option<Arc<System>>,
-    /// The boards that ran before each change, since the last save or reset. Even one that is removed
-    /// now may have left messages and sessions at any broker.
-    pub(super) earlier_boards: BTreeSet<String>,
     undo: Vec<Change>,
     redo: Vec<Change>,
     /// What the last change did, until that is shown.
@@ -220,7 +217,6 @@ impl Files {
             draft_writer: DraftWriter::default(),
             keeper: None,
             is_resumed,
-            earlier_boards: BTreeSet::new(),
             source,
             running,
             running_system: None,
@@ -493,8 +489,6 @@ impl Files {
             old.folder.files.clone_from(&self.running);
             old.system().ok().map(Arc::new)
         });
-        let old_hosts = old.iter().flat_map(|old| &old.hosts);
-        self.earlier_boards.extend(old_hosts.map(|host| host.name.to_string()));
         let effects = old.map(|old| effects(&old, system)).unwrap_or_default();
         let title = match operation {
             Operation::Change => "",
@@ -509,9 +503,6 @@ impl Files {
     fn tell_world(&mut self, system: &Arc<System>, state: Option<StateSwap>, outbox: &Outbox) {
         self.running.clone_from(&self.source.folder.files);
         self.changes += 1;
-        if state.is_some() {
-            self.earlier_boards.clear();
-        }
         let system = Arc::clone(system);
         match state {
             Some(state) if self.is_live() => {

@@ -1,6 +1,7 @@
 //! What the windows know of the places where systems keep their data and their drafts. The command
 //! line chooses those. A browser and a lesson have none.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use twinboard_configuration::conf::Engine;
@@ -31,6 +32,9 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
 
     /// Notes that the Lab has written these files into the system's folder.
     fn saved(&self, files: &Folder);
+
+    /// The boards that were added since then, and have run on the present data.
+    fn added_boards(&self) -> BTreeSet<String>;
 
     /// Makes room for the data of a system that was just saved in a new folder.
     fn saved_as(&self, folder: &Path) -> Result<NewData, String>;

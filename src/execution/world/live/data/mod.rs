@@ -6,6 +6,7 @@
 //! state/<board>/broker.db          the state of a native broker
 //! state/<board>/<engine>/…         the state of another engine, in its own format
 //! state/.sensors.json              what the sensors showed last, to name those that a start has lost
+//! state/.added-boards.json         the boards that were added since the last save
 //! aside/<day and time>/…           a state that a fresh start archived
 //! unsaved/system <day and time>/…  a draft
 //! unsaved-states/<its name>/…      the state of a draft that does not run
@@ -17,6 +18,7 @@
 //! in-use                           locked by the process that runs the system
 //! ```
 
+mod added_boards;
 mod draft_states;
 #[doc(hidden)]
 pub mod json;

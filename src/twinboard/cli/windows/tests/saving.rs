@@ -5,7 +5,7 @@ use std::fs;
 
 use twinboard_configuration::files::folder::Folder;
 
-use super::examples::{LAB, MINE, click, start};
+use super::examples::{LAB, MINE, NAMESAKE, click, start};
 use super::model::BUILT_IN;
 use super::model::Step::{AddBoard, EditRule, New, Quit, Save, SaveAs, TypeMistake, Undo};
 use super::play;
@@ -79,9 +79,22 @@ fn save_as_says_that_the_passwords_of_machines_are_copied() {
 
 #[test]
 fn after_save_as_the_original_has_nothing_of_a_board_that_was_undone() {
-    let mut user = play(&[start(BUILT_IN), AddBoard, click("sensor7"), Undo, SaveAs(MINE)]);
-    user.take_all(&[Quit, start(BUILT_IN), AddBoard]);
-    assert_eq!(user.failed_sensors(), "");
+    for pause in [&[][..], &[Quit, start(BUILT_IN)]] {
+        let edit = [start(BUILT_IN), AddBoard, click("sensor7"), Undo];
+        let mut user = play(&[&edit[..], pause].concat());
+        user.take_all(&[SaveAs(MINE), Quit, start(BUILT_IN), AddBoard]);
+        assert_eq!(user.failed_sensors(), "", "{pause:?}");
+    }
+}
+
+#[test]
+fn a_board_that_was_undone_before_the_last_save_costs_the_original_no_data() {
+    for (saves, original) in [([EditRule, Save], LAB), ([EditRule, SaveAs(MINE)], MINE)] {
+        let mut user = play(&[New(LAB), start(LAB), click("2"), AddBoard, Undo]);
+        user.take_all(&saves);
+        user.take_all(&[SaveAs(NAMESAKE), Quit, start(original)]);
+        assert_eq!(user.failed_sensors(), "2", "{saves:?}");
+    }
 }
 
 #[test]

@@ -267,7 +267,6 @@ impl Saving {
             self.before_mistakes = None;
         }
         files.message = Some(message);
-        files.earlier_boards.clear();
         files.origin = Origin::saved(self.place.clone(), &self.saved);
         files.remove_draft();
     }
@@ -374,7 +373,8 @@ impl Saving {
     fn has_added_board(&self, files: &Files) -> bool {
         let saved = self.last_working().boards();
         let present = files.source.folder.boards();
-        let mut all = present.iter().map(|board| &board.name).chain(&files.earlier_boards);
+        let earlier = files.keeper.as_ref().map(|keeper| keeper.added_boards()).unwrap_or_default();
+        let mut all = present.iter().map(|board| &board.name).chain(&earlier);
         all.any(|name| saved.iter().all(|old| old.name != *name))
     }
 
