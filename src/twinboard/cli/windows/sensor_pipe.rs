@@ -125,7 +125,7 @@ impl SensorPipe {
         let status_due = if self.prints_status { tick(STATUS_INTERVAL) } else { never() };
         loop {
             let (next_line, next_status) = if self.pending.is_empty() {
-                *self.unread.lock() = self.readings.unread();
+                self.get_ready_for(&input);
                 (input.clone(), status_due.clone())
             } else {
                 (never(), never())
@@ -158,6 +158,14 @@ impl SensorPipe {
                     self.print_if_changed();
                 }
             }
+        }
+    }
+
+    /// Notes that the program has set all sensors of the earlier lines.
+    fn get_ready_for(&mut self, input: &Receiver<String>) {
+        *self.unread.lock() = self.readings.unread();
+        if input.is_empty() {
+            self.behind_since = None;
         }
     }
 
@@ -300,10 +308,26 @@ mod tests {
 
     use super::*;
 
+    fn pipe() -> SensorPipe {
+        let setup = Setup::parse(&CARD1, "card1", "").expect("a program");
+        SensorPipe::new(NodeName::new("card1"), &setup, false).expect("a pipe").0
+    }
+
+    #[test]
+    fn lines_after_a_pause_are_not_merged() {
+        let mut pipe = pipe();
+        pipe.behind_since = Instant::now().checked_sub(MAX_INPUT_DELAY);
+        let (script, input) = unbounded();
+        for expected in [&["first", "second"][..], &["first"]] {
+            script.send("second".to_owned()).expect("a receiver");
+            assert_eq!(pipe.with_backlog("first".to_owned(), &input), expected);
+            pipe.get_ready_for(&input);
+        }
+    }
+
     #[test]
     fn merged_lines_set_each_sensor_once_to_its_last_value() {
-        let setup = Setup::parse(&CARD1, "card1", "").expect("a program");
-        let (mut pipe, _) = SensorPipe::new(NodeName::new("card1"), &setup, false).expect("a pipe");
+        let mut pipe = pipe();
         for sensor in 1..=3 {
             pipe.lines.update(&sensor.into(), Some(true), None);
         }
