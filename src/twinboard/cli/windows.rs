@@ -193,11 +193,13 @@ impl Windows {
             Some(Ports::Conf) => variables.push((PORTS, "conf".into())),
             None => {}
         }
-        if self.one_window {
-            variables.push((ONE_WINDOW, "true".into()));
-        }
+        variables.extend(one_window_variable(self.one_window));
         variables
     }
+}
+
+fn one_window_variable(is_one_window: bool) -> Option<(&'static str, OsString)> {
+    is_one_window.then(|| (ONE_WINDOW, "true".into()))
 }
 
 /// Where the user's own programs run: in the scenario's folder, and for a draft in that of its system.
@@ -331,6 +333,11 @@ pub(super) struct SimWindows {
 }
 
 impl SimWindows {
+    /// The option does not read its variable itself, because it would then require `--windows` of each `sim`.
+    fn is_one_window(&self, mut variables: impl Iterator<Item = (OsString, OsString)>) -> bool {
+        self.one_window || variables.any(|(name, value)| name == ONE_WINDOW && value == "true")
+    }
+
     /// Opens the windows and waits until the Lab is closed.
     pub(super) fn show(
         &self,
@@ -357,8 +364,7 @@ impl SimWindows {
         };
         let options = gui::Options {
             title: format!("{} in simulated time", system.title),
-            one_window: self.one_window
-                || std::env::var_os(ONE_WINDOW).is_some_and(|it| it == "true"),
+            one_window: self.is_one_window(std::env::vars_os()),
             source: Some(source),
             ..gui::Options::default()
         };
@@ -428,7 +434,7 @@ fn show_simulated(
     let worker = timeline::play(timeline, net::page_address(net::PAGE_PORT), changed)
         .context("the simulation cannot be started")?;
     signals::on_stop_of_simulation(quit(&worker.requests))?;
-    let variables = options.one_window.then(|| (ONE_WINDOW, "true".into()));
+    let variables = one_window_variable(options.one_window);
     let keeper = keeper.map(Arc::new);
     let data_keeper = keeper.clone().map(|keeper| keeper as Arc<dyn DataKeeper>);
     let private = gui::PrivateOptions { only: None, data_keeper };

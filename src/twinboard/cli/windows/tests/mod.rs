@@ -12,6 +12,7 @@
 mod drafts;
 mod examples;
 mod model;
+mod options;
 mod paths;
 mod released;
 mod saving;
