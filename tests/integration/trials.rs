@@ -63,9 +63,12 @@ fn each_mistake_is_named_in_its_trial() {
         ("trusts-payloads", "--only payloads,stop", "FAIL ok", "check each payload"),
         ("will-not-retained", "--only kill,stop", "FAIL ok", "the will is not retained"),
         ("leaves-silently", "--only kill,stop", "ok FAIL", "no will after DISCONNECT"),
+        ("will-not-retained leaves-silently", "--only stop", "FAIL", "no will after DISCONNECT"),
     ];
     // They mostly wait, so they run side by side.
-    let tests = cases.map(|(mistake, flags, ..)| start(flags, &["python3", LAMP, mistake]));
+    let tests = cases.map(|(mistakes, flags, ..)| {
+        start(flags, &["python3", LAMP].into_iter().chain(mistakes.split(' ')).collect::<Vec<_>>())
+    });
     for ((mistake, _, expected, words), (status, grades, text)) in
         cases.into_iter().zip(tests.map(finish))
     {

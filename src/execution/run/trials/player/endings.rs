@@ -161,7 +161,8 @@ impl Player {
             .log
             .series_on(&topic)
             .is_some_and(|series| series.last() >= began && series.payload != status.payload);
-        let why = if !is_will_retained {
+        let has_disconnected = self.log.left_at >= began;
+        let why = if !is_will_retained && !has_disconnected {
             WhyOnline::WillNotRetained
         } else if has_said_farewell {
             WhyOnline::FarewellNotRetained
