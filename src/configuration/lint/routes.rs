@@ -513,7 +513,7 @@ fn no_matching_rule(
 ) -> End {
     let similar = near_rule::hint(link, direction, topic);
     let keeps_old_subscriptions = direction == Direction::In
-        && !link.settings.cleansession
+        && link.has_persistent_session(direction)
         && link.conf.settings.limits.has(Difference::OldSubscriptions)
         && link.remote_node.is_none();
     let is_hidden_by_dollar = topic.is_dollar()

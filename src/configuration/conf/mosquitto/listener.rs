@@ -296,19 +296,20 @@ impl Listeners {
 
     /// Whether every client of the listener in this line has a certificate that names its user.
     pub(super) fn certificates_name_users(&self, line: usize) -> bool {
-        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
-        self.transports_of(index).next().is_some_and(TransportOptions::certificates_name_users)
+        self.transports_in_line(line).next().is_some_and(TransportOptions::certificates_name_users)
     }
 
     pub(super) fn requires_certificate(&self, line: usize) -> bool {
-        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
-        self.transports_of(index).next().is_some_and(|options| options.require_certificate)
+        self.transports_in_line(line).next().is_some_and(|options| options.require_certificate)
     }
 
     /// Whether the listener in this line lacks its certificate or its key.
     pub(super) fn has_half_certificate(&self, line: usize) -> bool {
-        let index = self.found.binary_search_by_key(&line, |listener| listener.line).ok();
-        self.transports_of(index).any(|options| options.half_certificate().is_some())
+        self.transports_in_line(line).any(|options| options.half_certificate().is_some())
+    }
+
+    fn transports_in_line(&self, line: usize) -> impl Iterator<Item = &TransportOptions> {
+        self.transports_of(self.found.binary_search_by_key(&line, |listener| listener.line).ok())
     }
 
     /// The options of a listener for TLS and WebSocket: those below its line, then those above
