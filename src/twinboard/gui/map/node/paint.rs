@@ -303,7 +303,7 @@ impl NodeCard {
         let mut texts: Vec<_> =
             with_exceptions.into_iter().chain(with_folded).chain(queued).chain([state]).collect();
         if self.state.1 == Level::Good {
-            texts.extend(self.exception_texts());
+            texts.extend(self.exception_texts().into_iter().skip(1));
             // A narrow card has room only for the first count.
             texts.extend(self.exceptions.first().map(|(count, words)| format!("{count} {words}")));
         }
