@@ -537,6 +537,37 @@ fn a_new_rule_or_direction_names_the_size_limit_that_can_block_its_bridge() {
 }
 
 #[test]
+fn qos_1_is_not_applied_to_a_bridge_that_its_own_size_limit_would_block() {
+    const HARM: &str = "above `bridge_max_packet_size`";
+    let fixed = |rule| {
+        of_edge_and_hub(&format!("{rule}\nbridge_max_packet_size 200"), "", &["check", "--fix"])
+    };
+    assert_says(&fixed("topic a out"), &[HARM], &["+topic a out 1"]);
+    assert_says(&fixed("topic a in"), &["+topic a in 1"], &[HARM]);
+}
+
+#[test]
+fn a_bridge_to_a_broker_that_retains_nothing_forwards_other_messages() {
+    const REFUSES: &str = "retain_available false";
+    let out = "topic a out 1\nnotifications false";
+    for (of_bridge, of_hub, verb) in [
+        (out.to_owned(), REFUSES, Some("sends")),
+        (format!("{out}\nbridge_outgoing_retain false"), REFUSES, None),
+        (format!("{out}\nbridge_protocol_version mqttv50"), REFUSES, None),
+        (format!("{out}\n{REFUSES}"), "", None),
+        (format!("topic a in 1\ntry_private false\n{REFUSES}"), "", Some("receives")),
+        ("topic a in 1\ntry_private false\nnotifications false".to_owned(), REFUSES, None),
+    ] {
+        let said = of_edge_and_hub(&of_bridge, of_hub, &["check", "--losses"]);
+        assert_says(&said, &[], &["forwards nothing", "receives changes", "sends messages"]);
+        match verb {
+            Some(verb) => assert_says(&said, &[&format!("if bridge up {verb} a retained")], &[]),
+            None => assert_says(&said, &[], &["[retain-flag]"]),
+        }
+    }
+}
+
+#[test]
 fn of_two_ways_the_better_one_stays() {
     let down = |lines| format!("connection down\naddress edge:1883\n{lines}");
     for (up, of_hub, removed) in [
@@ -546,6 +577,9 @@ fn of_two_ways_the_better_one_stays() {
         ("topic a out 1\nstart_type lazy", down("topic a in 1"), "./edge.conf:4"),
         ("topic a out 1", down("topic a in 2"), "./edge.conf:4"),
         ("topic a out 1", down("topic a in 1\nnotification_topic state"), "./edge.conf:4"),
+        ("topic a out 1\nbridge_outgoing_retain false", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1", down("topic a in 1\ntry_private false"), "line 4"),
+        ("topic a out 0", down("topic a in 1\nstart_type lazy"), "line 4"),
         ("topic a out 1", down("topic a in 0"), "line 4"),
         ("topic a out 1", down("topic a in 1\ncleansession true"), "line 4"),
     ] {

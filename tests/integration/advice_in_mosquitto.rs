@@ -63,7 +63,7 @@ const MQTT_5: &str = "topic t in 1\nbridge_protocol_version mqttv50";
 const UNKNOWN: &str = "# unknown";
 
 #[rustfmt::skip]
-const CASES: [Case; 38] = [
+const CASES: [Case; 40] = [
     Case { new_edge: "-bridge_insecure", ..edge("misleading", "bridge_insecure true", "remove the bridge's TLS options") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("misleading", "address localhost:TLS\nbridge_insecure true", "bridge_cafile FILE") },
     Case { hub: TLS, new_edge: CAFILE, ..edge("unreachable", "address localhost:TLS", "bridge_cafile FILE") },
@@ -100,6 +100,8 @@ const CASES: [Case; 38] = [
         ..edge("retain-flag", "topic t in 1\ntry_private false\nmax_inflight_messages 0", "bridge_receive_maximum 20") },
     Case { hub: UNKNOWN, new_edge: "-try_private", ..edge("retain-flag", "topic t in 1\ntry_private false", "remove `try_private false`") },
     edge("retain-flag", "bridge_outgoing_retain false", "bridge_outgoing_retain true"),
+    Case { hub: "retain_available false", ..edge("retain-flag", "notifications false", "bridge_outgoing_retain false") },
+    Case { new_edge: "-retain_available", ..edge("retain-flag", "topic t in 1\ntry_private false\nretain_available false", "remove `retain_available false`") },
     edge("second-address", "address 127.0.0.1:HUB localhost:HUB", "round_robin true"),
     edge("memory-only", "", "persistence true"),
     edge("burst", "max_queued_messages 5", "max_queued_messages 1000"),

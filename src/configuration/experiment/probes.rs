@@ -328,7 +328,8 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
     let refusing = service.filter(|service| service.above_max_qos != Some(Reaction::Lowers));
     let accepted = refusing.map_or(remote.limits.max_qos, Service::max_qos);
     let best_qos = if sender == LOCAL { accepted } else { QoS::ExactlyOnce };
-    let retains = sender == LOCAL || service.is_none_or(|service| service.retains);
+    let retains = (sender == LOCAL || service.is_none_or(|service| service.retains))
+        && [local, remote].iter().all(|broker| broker.limits.retain_available);
     let mut connected = Net::default();
     connected
         .add(local.clone(), vec![Target { number: 0, site: REMOTE, port: 0, is_trusted: true }]);

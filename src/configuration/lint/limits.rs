@@ -134,7 +134,7 @@ pub fn limits(system: &System, said: &Said) -> Limits {
 fn add_unseen(conf: &Config, unseen: &mut Facts) {
     let Some(site) = conf.site() else { return };
     if site.is_part {
-        let fact = "it needs a main file whose `include_dir` names its folder, and none here does";
+        let fact = "no main file here has an `include_dir` for its folder";
         unseen.add(conf.beginning().0.to_owned(), fact);
     }
     let Some(container) = &site.container else { return };

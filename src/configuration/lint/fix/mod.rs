@@ -340,7 +340,7 @@ impl Fix {
                 "; main files only, and a service needs `persistence_location /var/lib/mosquitto/`"
             }
             Some(Location::WorkingFolder) if adds_persistence => {
-                "; a service's main file also needs `persistence_location /var/lib/mosquitto/`"
+                "; a service's main file needs `persistence_location /var/lib/mosquitto/`"
             }
             Some(_) if adds_persistence => "; the main file needs a `persistence_location`",
             _ => "",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_messaging::broker::settings::StartType;
-use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::mqtt::{Direction, QoS, Topic};
 
 use super::Cost;
 use super::baseline::Baseline;
@@ -16,14 +16,28 @@ type Route<'a> = (usize, &'a Topic, usize);
 type Quality = fn(&Link<'_>, &Hop) -> bool;
 
 /// Each quality with how a message arrives without it, the worst first.
-const QUALITIES: [(Quality, &str); 3] = [
+const QUALITIES: [(Quality, &str); 4] = [
+    (|link, _| link.settings.start != StartType::Lazy, "only over a lazy bridge"),
+    (keeps_retain_flag, "without the retain flag"),
     (
         |link, hop| hop.qos > QoS::AtMostOnce && link.has_persistent_session(hop.direction),
         "only over a bridge that does not queue it",
     ),
-    (|link, _| link.settings.start != StartType::Lazy, "only over a lazy bridge"),
     (|_, hop| hop.qos == QoS::ExactlyOnce, "with a lower QoS"),
 ];
+
+fn keeps_retain_flag(link: &Link<'_>, hop: &Hop) -> bool {
+    if hop.direction == Direction::Out {
+        link.settings.outgoing_retain
+    } else {
+        link.is_known_as_bridge()
+    }
+}
+
+/// A lazy bridge does not connect for the messages that it should bring in.
+fn is_dependable(link: &Link<'_>, hop: &Hop) -> bool {
+    link.settings.start != StartType::Lazy || hop.direction == Direction::Out
+}
 
 impl Baseline<'_> {
     /// The worst thing that happens to a message in the `fixed` system, whose walks are `after`.
@@ -77,12 +91,12 @@ fn reached(walks: &Walks) -> BTreeMap<Route<'_>, BTreeSet<&Topic>> {
     all
 }
 
-/// The routes that have a way on which each hop has this quality.
+/// The routes that have a dependable way on which each hop has this quality.
 fn routes_with<'a>(quality: Quality, walks: &'a Walks, links: &[Link<'_>]) -> BTreeSet<Route<'a>> {
     let mut routes = BTreeSet::new();
     for (walk, last) in walks.arrivals().filter(|(walk, hop)| walk.site != hop.to) {
         let mut way = std::iter::successors(Some(last), |hop| walk.before(hop));
-        if way.all(|hop| quality(&links[hop.link], hop)) {
+        if way.all(|hop| is_dependable(&links[hop.link], hop) && quality(&links[hop.link], hop)) {
             routes.insert((walk.site, &walk.topic, last.to));
         }
     }

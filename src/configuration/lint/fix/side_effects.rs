@@ -54,6 +54,13 @@ fn of_new_rule(
     if directions.is_empty() {
         return None;
     }
+    // In mosquitto, each message that is too large to be sent keeps one of the places in flight.
+    if directions.contains(&Direction::Out)
+        && link.settings.max_packet_size.is_some()
+        && link.conf.settings.limits.like_mosquitto
+    {
+        return Some(Risk::BridgeSizeLimit);
+    }
     // Messages that had no rule lose nothing to a tight queue.
     let had_qos_0 = old.is_some_and(|old| old.qos() == QoS::AtMostOnce);
     let risk_at = |link: &Link<'_>| {

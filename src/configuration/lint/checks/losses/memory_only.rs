@@ -99,7 +99,7 @@ fn check_queueing_broker(system: &System, node: usize, link: &Link<'_>, found: &
         if plugin.is_some() {
             "see the options of the persistence plugin"
         } else if cause == Cause::NoPersistence {
-            "write `persistence true`; a service's main file also needs a `persistence_location`"
+            "write `persistence true`; a service's main file needs a `persistence_location`"
         } else {
             "a shorter `autosave_interval` loses less, and costs more writes"
         },

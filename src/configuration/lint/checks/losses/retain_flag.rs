@@ -1,6 +1,8 @@
 //! Finds bridges that do not forward the retain flag, so that the retained messages of their two
-//! brokers drift apart. [`System::ways`] simulates that.
+//! brokers drift apart. [`System::ways`] simulates that. It also finds bridges that bring the flag to
+//! a broker that refuses it.
 
+use twinboard_messaging::broker::Limits;
 use twinboard_messaging::mqtt::Direction;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
@@ -13,13 +15,15 @@ use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "retain-flag",
-    about: "a bridge that loses the retain flag on the way",
+    about: "a bridge that loses the retain flag on the way, or is disconnected for it",
     why: "Retained messages are changed and deleted by messages with the retain flag. A broker \
           removes this flag for ordinary subscribers, except from messages that it sends because \
           of a new subscription. So a bridge with `try_private false` brings in a state as \
           retained when it connects, but the empty message that deletes the state arrives without \
           the flag and deletes nothing. With `bridge_outgoing_retain false`, no message that goes \
-          out is retained at the remote broker, and no message retained there is deleted from here.",
+          out is retained at the remote broker, and no message retained there is deleted from here.\n\n\
+          A broker with `retain_available false` ends the connection at each retained message. With \
+          QoS 1 or 2, that message can be sent again and again, and then blocks all others.",
     find,
 };
 
@@ -79,8 +83,41 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
     fix.followed_by(&format!("; the remote broker must accept MQTT 5{more}"))
 }
 
+/// Reports the directions in which a retained message ends the bridge's connection.
+fn report_refused_flag(system: &System, link: &Link<'_>, found: &mut Findings) {
+    let has_rules = |direction| link.rules_for(direction).next().is_some();
+    let what = |verb| {
+        format!("if bridge {} {verb} a retained message, it is disconnected", link.settings.name)
+    };
+    if !link.conf.settings.limits.retain_available && has_rules(Direction::In) {
+        let line = link.conf.lines.options.get("retain_available").copied();
+        let at = link.at(line.unwrap_or(link.lines.connection));
+        found.add(Severity::Warning, at, what("receives"), "remove `retain_available false`");
+    }
+    // With MQTT 5, the remote broker says that it retains nothing, and the bridge clears the flag.
+    if system.remote_limits(link).is_some_and(|limits| !limits.retain_available)
+        && link.settings.outgoing_retain
+        && link.settings.level != ProtocolLevel::V5
+        && has_rules(Direction::Out)
+    {
+        let fix = "remove the remote broker's `retain_available false`";
+        found.add(Severity::Warning, link.at(link.lines.connection), what("sends"), fix);
+        found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);
+    }
+}
+
 fn find(system: &System, found: &mut Findings) {
+    let (walks, _) = found.walks(system);
     for link in system.links() {
+        // The check `refused` reports a bridge that does not connect at all.
+        if walks.refused.iter().all(|(refused, _)| *refused != link.number) {
+            report_refused_flag(system, &link, found);
+        }
+        let retains = |limits: &Limits| limits.retain_available;
+        if !retains(&link.conf.settings.limits) || !system.remote_limits(&link).is_none_or(retains)
+        {
+            continue;
+        }
         let ways = system.ways(&link);
         let loses =
             |direction| ways.iter().any(|way| way.direction == direction && way.loses_retain_flag);
@@ -107,10 +144,6 @@ fn find(system: &System, found: &mut Findings) {
                  later subscribers, and deleting a retained message here does not delete it there"
             );
             let at = link.at(link.lines.line_or_start("bridge_outgoing_retain"));
-            // The line is needed there, and the remote broker retains nothing anyway.
-            if system.remote_limits(&link).is_some_and(|limits| !limits.retain_available) {
-                continue;
-            }
             let fix = "remove `bridge_outgoing_retain false`, unless you want that";
             found.add(Severity::Note, at, what, fix);
             found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(true))]);
