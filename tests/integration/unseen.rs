@@ -265,7 +265,7 @@ fn a_file_with_only_bridges_gets_no_advice_about_listeners_or_persistence() {
         let conf = format!("{more}{BRIDGE}");
         let folder = folder(&[(name, &conf)]);
         let (said, _) = answer_in(folder.path(), &["check", "--losses"]);
-        assert_eq!(not_checked(&said, "needs a main file"), usize::from(is_part), "{name}\n{said}");
+        assert_eq!(not_checked(&said, "no main file here"), usize::from(is_part), "{name}\n{said}");
         for words in ["`listener 1883`", "`persistence true`", "Who can connect"] {
             assert_eq!(said.contains(words), !is_part, "{name}: {words}\n{said}");
         }
