@@ -7,6 +7,8 @@ use std::path::Path;
 
 /// The largest file, in bytes: about 200,000 `topic` lines.
 pub const MAX_BYTES: usize = 10_000_000;
+/// The advice for a file that [`read`] refuses.
+pub(crate) const HELP: &str = "check the path, and that the file is UTF-8 text of at most 10 MB";
 
 /// The text of a file.
 ///

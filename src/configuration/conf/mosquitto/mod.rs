@@ -315,10 +315,8 @@ impl Config {
 /// When the file cannot be read.
 pub fn read_text(path: &Path) -> Result<(String, String), Mistake> {
     let name = with_slashes(path);
-    let text = text_file::read(path).map_err(|why| {
-        let help = "check the path, and that the file can be read as text in UTF-8";
-        Mistake::of_file(&name, unreadable("the file", why), help)
-    })?;
+    let text = text_file::read(path)
+        .map_err(|why| Mistake::of_file(&name, unreadable("the file", why), text_file::HELP))?;
     Ok((name, text))
 }
 

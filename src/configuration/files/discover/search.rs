@@ -18,11 +18,11 @@ use super::startup::Stop;
 use super::tree::{LeftOut, Objection, Tree};
 use super::{Found, compose, container};
 use crate::compat::markers::unreadable;
-use crate::conf::cluster_toml;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::site::{Container, Effect, Image, Mount, Published, Source, Unfollowed};
+use crate::conf::{cluster_toml, text_file};
 
 /// In so many folders above the opened one, compose files are looked for.
 const LEVELS_UP: usize = 3;
@@ -449,8 +449,11 @@ impl<'a> Search<'a> {
             !is_toml && (parent(file) == self.tree.root || name(file).contains("mosquitto"));
         match self.tree.text(file) {
             Err(why) if is_meant || is_likely => {
-                let help = "check the path, and that the file can be read as text in UTF-8";
-                self.mistakes.push(Mistake::of_file(&shown, unreadable("the file", why), help));
+                self.mistakes.push(Mistake::of_file(
+                    &shown,
+                    unreadable("the file", why),
+                    text_file::HELP,
+                ));
             }
             Err(_) => self.left_out.push((file.to_owned(), Objection::Unreadable)),
             Ok(text) if is_toml && !is_meant && !text.contains("[[cluster]]") => {}
