@@ -546,6 +546,58 @@ fn qos_1_is_not_applied_to_a_bridge_that_its_own_size_limit_would_block() {
     assert_says(&fixed("topic a in"), &["+topic a in 1"], &[HARM]);
 }
 
+/// The answer for three brokers, of which the edge's bridge leads to the hub.
+fn of_three(of_bridge: &str, of_hub: &str, of_far: &str, arguments: &[&str]) -> String {
+    let broker = |port| format!("listener {port}\nallow_anonymous true\npersistence true");
+    let edge = format!("{}\nconnection up\naddress hub:1884{of_bridge}\n", broker(1883));
+    let hub = format!("{}\n{of_hub}\n", broker(1884));
+    let far = format!("{}\n{of_far}\n", broker(1885));
+    answer(&[("edge.conf", &edge), ("hub.conf", &hub), ("far.conf", &far)], arguments)
+}
+
+#[test]
+fn qos_1_is_not_applied_where_it_can_block_a_later_bridge_or_a_second_address() {
+    const RULE: &str = "\ntopic a/# out";
+    const LIMIT: &str = "max_packet_size 200";
+    const AT_FAR: Option<&str> = Some("but broker `far` limits the size");
+    let on = |rule| format!("connection on\naddress far:1885\n{rule}");
+    let pull = format!("{LIMIT}\nconnection pull\naddress hub:1884\ntopic a/b in 1");
+    for (of_bridge, of_hub, of_far, harm) in [
+        (RULE, on("topic a/+ out 1\nbridge_max_packet_size 200"), "", Some("block bridge `on`")),
+        (RULE, on("topic # out 1"), LIMIT, AT_FAR),
+        (RULE, String::new(), &pull, AT_FAR),
+        (" far:1885\ntopic a/# out", String::new(), LIMIT, AT_FAR),
+        (RULE, on("topic b out 1"), LIMIT, None),
+        (RULE, on("topic a/# out 0"), LIMIT, None),
+    ] {
+        let said = of_three(of_bridge, &of_hub, of_far, &["check", "--fix"]);
+        match harm {
+            Some(harm) => assert_says(&said, &[harm], &["+topic a/# out 1"]),
+            None => assert_says(&said, &["+topic a/# out 1"], &[]),
+        }
+    }
+}
+
+#[test]
+fn the_retain_flag_is_advised_with_the_later_bridge_that_it_disconnects() {
+    const HARM: &str = "but a retained message would then disconnect bridge `on`";
+    let on = "connection on\naddress far:1885\ntopic a out 1\nnotifications false";
+    let down = format!("{on}\nconnection down\naddress edge:1883\ntopic a in 1\ntry_private false");
+    for (of_bridge, of_hub) in
+        [("\ntopic b out 1", &*down), ("\ntopic a out 1\nbridge_outgoing_retain false", on)]
+    {
+        let ask = |of_far| of_three(of_bridge, of_hub, of_far, &["check", "--losses"]);
+        assert_says(&ask("retain_available false"), &[HARM], &[]);
+        assert_says(&ask(""), &["[retain-flag]"], &[HARM]);
+    }
+}
+
+#[test]
+fn a_refusal_at_one_address_says_nothing_of_the_others() {
+    let said = of_three(" far:1885\ntopic a out 1", "retain_available false", "", &["check"]);
+    assert_says(&said, &["bridge up never connects to one of its addresses: hub refuses"], &[]);
+}
+
 #[test]
 fn a_bridge_to_a_broker_that_retains_nothing_forwards_other_messages() {
     const REFUSES: &str = "retain_available false";
@@ -578,6 +630,7 @@ fn of_two_ways_the_better_one_stays() {
         ("topic a out 1", down("topic a in 2"), "./edge.conf:4"),
         ("topic a out 1", down("topic a in 1\nnotification_topic state"), "./edge.conf:4"),
         ("topic a out 1\nbridge_outgoing_retain false", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1\nbridge_max_packet_size 200", down("topic a in 1"), "./edge.conf:4"),
         ("topic a out 1", down("topic a in 1\ntry_private false"), "line 4"),
         ("topic a out 0", down("topic a in 1\nstart_type lazy"), "line 4"),
         ("topic a out 1", down("topic a in 0"), "line 4"),
@@ -586,6 +639,15 @@ fn of_two_ways_the_better_one_stays() {
         let advice = format!("fix: remove the bridge that begins in {removed}\n");
         assert_says(&of_edge_and_hub(up, &of_hub, &["check"]), &[&advice], &[]);
     }
+}
+
+#[test]
+fn a_lazy_bridge_keeps_the_rule_that_lets_it_connect() {
+    let up = "topic a out 1\ntopic b in 1\nstart_type lazy";
+    let said = of_edge_and_hub(up, "connection down\naddress edge:1883\ntopic a in 1", &["check"]);
+    let advice =
+        "fix: remove the bridge that begins in line 4; then `a` reaches `hub` only over a lazy";
+    assert_says(&said, &[advice], &[]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::service::Service;
 use twinboard_messaging::broker::{Address, BridgeSettings, Limits, service};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
 use super::fix::proposals::lacks_expiry;
@@ -279,6 +280,16 @@ impl System {
         })
     }
 
+    /// Whether the retain flag of a message in this direction ends the bridge's connection.
+    pub(super) fn refuses_retained(&self, link: &Link<'_>, direction: Direction) -> bool {
+        if direction == Direction::In {
+            return !link.conf.settings.limits.retain_available;
+        }
+        // With MQTT 5, the remote broker says that it retains nothing, and the bridge clears the flag.
+        link.settings.level != ProtocolLevel::V5
+            && self.remote_limits(link).is_some_and(|limits| !limits.retain_available)
+    }
+
     /// The broker to which a bridge connects; none if it is not in the system.
     pub fn remote_node(&self, link: &Link<'_>) -> Option<&Node> {
         link.remote_node.map(|node| &self.nodes[node])
@@ -343,9 +354,24 @@ impl<'a> Link<'a> {
         }
     }
 
+    /// Whether a message that is retained at the sender arrives with the retain flag.
+    pub(super) fn keeps_retain_flag(&self, direction: Direction) -> bool {
+        if direction == Direction::Out {
+            self.settings.outgoing_retain
+        } else {
+            self.is_known_as_bridge()
+        }
+    }
+
     /// Its flows of QoS 2, to the broker at each of its addresses.
     pub(super) fn flows(&self) -> impl Iterator<Item = Flow> + use<'a> {
-        let Self { conf, settings, local_node, remote_node, .. } = *self;
+        self.at_each_address()
+            .flat_map(|link| inflight::flows(link.settings, link.local_node, link.remote_node))
+    }
+
+    /// This link once for each broker to which its addresses lead.
+    pub(super) fn at_each_address(&self) -> impl Iterator<Item = Self> + use<'a> {
+        let link @ Self { conf, settings, remote_node, .. } = *self;
         let mut remotes = BTreeSet::from([remote_node]);
         // A number is the port of `address HOST PORT`.
         let hosts: Vec<_> = settings
@@ -358,7 +384,7 @@ impl<'a> Link<'a> {
                 hosts.iter().map(|address| Some(conf.site()?.leads.get(address)?.broker()?.0)),
             );
         }
-        remotes.into_iter().flat_map(move |remote| inflight::flows(settings, local_node, remote))
+        remotes.into_iter().map(move |remote_node| Self { remote_node, ..link })
     }
 
     /// The file and the line of a rule.

@@ -18,6 +18,7 @@ pub(super) mod baseline;
 mod change;
 mod edit;
 mod old_session;
+mod onward;
 pub(super) mod preview;
 pub(super) mod proposals;
 mod route_cost;

@@ -12,32 +12,25 @@ use crate::lint::system::{Link, System};
 
 /// The broker where a message is published, its topic there, and another broker that it reaches.
 type Route<'a> = (usize, &'a Topic, usize);
+/// The topics under which the message of each route arrives.
+type Topics<'a> = BTreeMap<Route<'a>, BTreeSet<&'a Topic>>;
 /// Whether a hop over a bridge has a quality that its message should keep.
 type Quality = fn(&Link<'_>, &Hop) -> bool;
 
 /// Each quality with how a message arrives without it, the worst first.
-const QUALITIES: [(Quality, &str); 4] = [
+const QUALITIES: [(Quality, &str); 5] = [
     (|link, _| link.settings.start != StartType::Lazy, "only over a lazy bridge"),
-    (keeps_retain_flag, "without the retain flag"),
+    (
+        |link, hop| hop.direction == Direction::In || link.settings.max_packet_size.is_none(),
+        "only up to `bridge_max_packet_size`",
+    ),
+    (|link, hop| link.keeps_retain_flag(hop.direction), "without the retain flag"),
     (
         |link, hop| hop.qos > QoS::AtMostOnce && link.has_persistent_session(hop.direction),
         "only over a bridge that does not queue it",
     ),
     (|_, hop| hop.qos == QoS::ExactlyOnce, "with a lower QoS"),
 ];
-
-fn keeps_retain_flag(link: &Link<'_>, hop: &Hop) -> bool {
-    if hop.direction == Direction::Out {
-        link.settings.outgoing_retain
-    } else {
-        link.is_known_as_bridge()
-    }
-}
-
-/// A lazy bridge does not connect for the messages that it should bring in.
-fn is_dependable(link: &Link<'_>, hop: &Hop) -> bool {
-    link.settings.start != StartType::Lazy || hop.direction == Direction::Out
-}
 
 impl Baseline<'_> {
     /// The worst thing that happens to a message in the `fixed` system, whose walks are `after`.
@@ -48,7 +41,7 @@ impl Baseline<'_> {
             let &(_, topic, to) = before.difference(&routes_with(quality, after, &links)).next()?;
             Some(Cost::WorseWay { topic: topic.clone(), to: self.walks.names[to].clone(), how })
         };
-        lost_arrival(&self.walks, after)
+        self.lost_arrival(&reached(after, &links))
             .or_else(|| self.lost_state(&links))
             .or_else(|| QUALITIES.into_iter().find_map(lost_quality))
     }
@@ -65,40 +58,49 @@ impl Baseline<'_> {
             is_read.then_some(Cost::StateStaysDown(topic))
         })
     }
-}
 
-/// Finds a message that no longer reaches a broker, or not under the same topic.
-fn lost_arrival(before: &Walks, after: &Walks) -> Option<Cost> {
-    let old = reached(before);
-    let new = reached(after);
-    let name = |site: usize| before.names[site].clone();
-    if let Some(&(from, topic, to)) = old.keys().find(|route| !new.contains_key(*route)) {
-        return Some(Cost::Stops { topic: topic.clone(), from: name(from), to: name(to) });
+    /// Finds a message that no longer reaches a broker, or not under the same topic.
+    fn lost_arrival(&self, new: &Topics<'_>) -> Option<Cost> {
+        let old = reached(&self.walks, &self.links);
+        let name = |site: usize| self.walks.names[site].clone();
+        if let Some(&(from, topic, to)) = old.keys().find(|route| !new.contains_key(*route)) {
+            return Some(Cost::Stops { topic: topic.clone(), from: name(from), to: name(to) });
+        }
+        old.iter().find_map(|(route, topics)| {
+            let (_, _, to) = *route;
+            let topic = topics.difference(&new[route]).next()?;
+            Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
+        })
     }
-    old.iter().find_map(|(route, topics)| {
-        let (_, _, to) = *route;
-        let topic = topics.difference(&new[route]).next()?;
-        Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
-    })
 }
 
-/// The topics under which the message of each route arrives.
-fn reached(walks: &Walks) -> BTreeMap<Route<'_>, BTreeSet<&Topic>> {
-    let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for (walk, hop) in walks.arrivals().filter(|(walk, hop)| walk.site != hop.to) {
-        all.entry((walk.site, &walk.topic, hop.to)).or_default().insert(&hop.topic);
+fn reached<'a>(walks: &'a Walks, links: &[Link<'_>]) -> Topics<'a> {
+    let mut all = Topics::new();
+    for (route, topic) in arrivals_with(|_, _| true, walks, links) {
+        all.entry(route).or_default().insert(topic);
     }
     all
 }
 
-/// The routes that have a dependable way on which each hop has this quality.
 fn routes_with<'a>(quality: Quality, walks: &'a Walks, links: &[Link<'_>]) -> BTreeSet<Route<'a>> {
-    let mut routes = BTreeSet::new();
-    for (walk, last) in walks.arrivals().filter(|(walk, hop)| walk.site != hop.to) {
-        let mut way = std::iter::successors(Some(last), |hop| walk.before(hop));
-        if way.all(|hop| is_dependable(&links[hop.link], hop) && quality(&links[hop.link], hop)) {
-            routes.insert((walk.site, &walk.topic, last.to));
-        }
-    }
-    routes
+    arrivals_with(quality, walks, links).map(|(route, _)| route).collect()
+}
+
+/// The route and the last topic of each way on which all hops have this quality.
+fn arrivals_with<'a>(
+    quality: Quality,
+    walks: &'a Walks,
+    links: &[Link<'_>],
+) -> impl Iterator<Item = (Route<'a>, &'a Topic)> {
+    let arrivals = walks.arrivals().filter(move |(walk, last)| {
+        let mut way = std::iter::successors(Some(*last), |hop| walk.before(hop));
+        walk.site != last.to
+            && way.all(|hop| ever_connects(&links[hop.link]) && quality(&links[hop.link], hop))
+    });
+    arrivals.map(|(walk, last)| ((walk.site, &walk.topic, last.to), &last.topic))
+}
+
+/// A lazy bridge connects only when messages wait to go out. The simulated one connects at once.
+fn ever_connects(link: &Link<'_>) -> bool {
+    link.settings.start != StartType::Lazy || link.rules_for(Direction::Out).next().is_some()
 }

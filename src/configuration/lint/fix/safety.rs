@@ -64,11 +64,13 @@ pub enum Risk {
     )]
     TightQueue(String),
     #[error(
-        "broker `{0}` limits the size of messages, and the bridge would send a larger one again after each refusal"
+        "broker `{0}` limits the size of messages, and a bridge would send a larger one again after each refusal"
     )]
     SizeLimit(String),
-    #[error("a few messages above `bridge_max_packet_size` would block the bridge")]
-    BridgeSizeLimit,
+    #[error("a few messages above `bridge_max_packet_size` would block bridge `{0}`")]
+    BridgeSizeLimit(String),
+    #[error("a retained message would then disconnect bridge `{0}`")]
+    RefusedRetained(String),
     #[error("if {0} is `{1}`, that broker's limits can block the bridge or drop messages")]
     PossibleLimit(Address, String),
     #[error("the bridge may lead to another broker, which would then get no retained messages")]

@@ -5,8 +5,9 @@ use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use super::change::USUAL_QUEUE;
+use super::onward::{DIRECTIONS, Leg};
 use super::safety::Risk;
-use super::{BrokerOption, Change, Fix};
+use super::{BridgeOption, BrokerOption, Change, Fix};
 use crate::conf::mosquitto::Config;
 use crate::experiment::Retained;
 use crate::lint::system::{Link, Node, System};
@@ -17,14 +18,22 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
         let risks = match *change {
             Change::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
-                vec![of_new_rule(system, &links[link], Some(old), new)]
+                vec![of_new_rule(system, links, &links[link], Some(old), new)]
             }
-            Change::AddRule(link, ref new) => vec![of_new_rule(system, &links[link], None, new)],
+            Change::AddRule(link, ref new) => {
+                vec![of_new_rule(system, links, &links[link], None, new)]
+            }
             Change::Broker(node, BrokerOption::Persistence | BrokerOption::Location(_)) => vec![
                 of_stale_retained(system, links, node),
                 of_shared_subscription(&system.nodes[node], fix),
                 of_blocked_bridge(system, links, node),
             ],
+            Change::Bridge(link, BridgeOption::TryPrivate) => {
+                vec![of_retain_flag(system, links, &links[link], Direction::In)]
+            }
+            Change::Bridge(link, BridgeOption::OutgoingRetain(true)) => {
+                vec![of_retain_flag(system, links, &links[link], Direction::Out)]
+            }
             _ => Vec::new(),
         };
         for risk in risks.into_iter().flatten() {
@@ -39,13 +48,14 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
 /// What stands against a rule that sends with QoS 1 or 2 where the `old` one did not.
 fn of_new_rule(
     system: &System,
+    links: &[Link<'_>],
     link: &Link<'_>,
     old: Option<&BridgeRule>,
     new: &BridgeRule,
 ) -> Option<Risk> {
     let resends =
         |rule: &BridgeRule, direction| rule.goes(direction) && rule.qos() > QoS::AtMostOnce;
-    let directions: Vec<_> = [Direction::Out, Direction::In]
+    let directions: Vec<_> = DIRECTIONS
         .into_iter()
         .filter(|direction| {
             resends(new, *direction) && !old.is_some_and(|old| resends(old, *direction))
@@ -54,32 +64,52 @@ fn of_new_rule(
     if directions.is_empty() {
         return None;
     }
-    // In mosquitto, each message that is too large to be sent keeps one of the places in flight.
-    if directions.contains(&Direction::Out)
-        && link.settings.max_packet_size.is_some()
-        && link.conf.settings.limits.like_mosquitto
-    {
-        return Some(Risk::BridgeSizeLimit);
-    }
     // Messages that had no rule lose nothing to a tight queue.
     let had_qos_0 = old.is_some_and(|old| old.qos() == QoS::AtMostOnce);
-    let risk_at = |link: &Link<'_>| {
-        let is_tight = |node: &usize| {
+    let tight_queue = |link: &Link<'_>| {
+        let node = link.brokers().find(|node| {
             let sends = directions.iter().any(|direction| link.sender(*direction) == Some(*node));
             had_qos_0 && has_tight_queue(&system.nodes[*node].conf, sends)
-        };
-        if let Some(node) = link.brokers().find(is_tight) {
-            return Some(Risk::TightQueue(system.nodes[node].name.clone()));
-        }
-        directions.iter().find_map(|direction| size_limit(system, link, *direction))
+        })?;
+        Some(Risk::TightQueue(system.nodes[node].name.clone()))
     };
-    risk_at(link).or_else(|| {
-        of_possible_remote(system, link, |link| {
-            let refuses_qos = directions.contains(&Direction::Out)
-                && link.settings.level != ProtocolLevel::V5
-                && system.remote_limits(link).is_some_and(|limits| limits.max_qos < new.qos());
-            refuses_qos || risk_at(link).is_some()
-        })
+    let blocking_limit = |link: &Link<'_>, direction| {
+        size_limit(system, link, direction).or_else(|| own_size_limit(link, direction))
+    };
+    let limit_on_the_way = |&direction: &Direction| {
+        let leg = Leg { link: *link, rule: new, direction };
+        leg.find_risk(links, |leg| leg.rule.qos() > QoS::AtMostOnce, blocking_limit)
+    };
+    let does_harm = |link: &Link<'_>| {
+        let refuses_qos = directions.contains(&Direction::Out)
+            && link.settings.level != ProtocolLevel::V5
+            && system.remote_limits(link).is_some_and(|limits| limits.max_qos < new.qos());
+        refuses_qos
+            || tight_queue(link).is_some()
+            || directions.iter().any(|direction| blocking_limit(link, *direction).is_some())
+    };
+    link.at_each_address()
+        .find_map(|link| tight_queue(&link))
+        .or_else(|| directions.iter().find_map(limit_on_the_way))
+        .or_else(|| of_possible_remote(system, link, does_harm))
+}
+
+/// What stands against a bridge that begins to keep the retain flag in this direction.
+fn of_retain_flag(
+    system: &System,
+    links: &[Link<'_>],
+    link: &Link<'_>,
+    direction: Direction,
+) -> Option<Risk> {
+    link.rules_for(direction).find_map(|(rule, _)| {
+        Leg { link: *link, rule, direction }.find_risk(
+            links,
+            |leg| leg.link.keeps_retain_flag(leg.direction),
+            |link, direction| {
+                let is_refused = system.refuses_retained(link, direction);
+                is_refused.then(|| Risk::RefusedRetained(link.settings.name.clone()))
+            },
+        )
     })
 }
 
@@ -117,6 +147,14 @@ fn size_limit(system: &System, link: &Link<'_>, direction: Direction) -> Option<
     if has_limit { Some(Risk::SizeLimit(name.clone())) } else { None }
 }
 
+/// In mosquitto, each message that is too large to be sent keeps one of the places in flight.
+fn own_size_limit(link: &Link<'_>, direction: Direction) -> Option<Risk> {
+    let has_limit = direction == Direction::Out
+        && link.settings.max_packet_size.is_some()
+        && link.conf.settings.limits.like_mosquitto;
+    has_limit.then(|| Risk::BridgeSizeLimit(link.settings.name.clone()))
+}
+
 /// Finds a bridge that would spread the saved retained messages. Without persistence, the
 /// broker starts empty, and gets the newest ones back over that bridge.
 pub(in crate::lint) fn of_stale_retained(
@@ -135,7 +173,7 @@ pub(in crate::lint) fn of_stale_retained(
 /// persistence, a restart frees that bridge.
 fn of_blocked_bridge(system: &System, links: &[Link<'_>], node: usize) -> Option<Risk> {
     for link in links {
-        for direction in [Direction::Out, Direction::In] {
+        for direction in DIRECTIONS {
             if link.sender(direction) != Some(node)
                 || link.rules_for(direction).all(|(rule, _)| rule.qos() == QoS::AtMostOnce)
             {

@@ -91,10 +91,12 @@ fn find(system: &System, found: &mut Findings) {
                 "change this setting of the remote broker, or change the bridge so that the setting allows it",
             ),
         };
+        // Only one of its addresses was tried.
+        let place = if link.settings.addresses.len() > 1 { " to one of its addresses" } else { "" };
         found.add(
             Severity::Warning,
             link.at(link.lines.line_or_start(option)),
-            format!("bridge {} never connects: {why}", link.settings.name),
+            format!("bridge {} never connects{place}: {why}", link.settings.name),
             fix,
         );
         if is_about_retain {

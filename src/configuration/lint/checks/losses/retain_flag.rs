@@ -85,21 +85,18 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
 
 /// Reports the directions in which a retained message ends the bridge's connection.
 fn report_refused_flag(system: &System, link: &Link<'_>, found: &mut Findings) {
-    let has_rules = |direction| link.rules_for(direction).next().is_some();
+    let is_refused = |direction| {
+        link.rules_for(direction).next().is_some() && system.refuses_retained(link, direction)
+    };
     let what = |verb| {
         format!("if bridge {} {verb} a retained message, it is disconnected", link.settings.name)
     };
-    if !link.conf.settings.limits.retain_available && has_rules(Direction::In) {
-        let line = link.conf.lines.options.get("retain_available").copied();
-        let at = link.at(line.unwrap_or(link.lines.connection));
+    if is_refused(Direction::In) {
+        let number = link.conf.lines.options.get("retain_available").copied();
+        let at = link.at(number.unwrap_or(link.lines.connection));
         found.add(Severity::Warning, at, what("receives"), "remove `retain_available false`");
     }
-    // With MQTT 5, the remote broker says that it retains nothing, and the bridge clears the flag.
-    if system.remote_limits(link).is_some_and(|limits| !limits.retain_available)
-        && link.settings.outgoing_retain
-        && link.settings.level != ProtocolLevel::V5
-        && has_rules(Direction::Out)
-    {
+    if link.settings.outgoing_retain && is_refused(Direction::Out) {
         let fix = "remove the remote broker's `retain_available false`";
         found.add(Severity::Warning, link.at(link.lines.connection), what("sends"), fix);
         found.propose([Change::Bridge(link.number, BridgeOption::OutgoingRetain(false))]);
