@@ -643,11 +643,22 @@ fn of_two_ways_the_better_one_stays() {
 
 #[test]
 fn a_lazy_bridge_keeps_the_rule_that_lets_it_connect() {
-    let up = "topic a out 1\ntopic b in 1\nstart_type lazy";
-    let said = of_edge_and_hub(up, "connection down\naddress edge:1883\ntopic a in 1", &["check"]);
     let advice =
         "fix: remove the bridge that begins in line 4; then `a` reaches `hub` only over a lazy";
-    assert_says(&said, &[advice], &[]);
+    for other_rule in ["", "topic rare out 1"] {
+        let up = format!("topic a out 1\ntopic b in 1\nstart_type lazy\n{other_rule}");
+        let down = "connection down\naddress edge:1883\ntopic a in 1";
+        assert_says(&of_edge_and_hub(&up, down, &["check"]), &[advice], &[]);
+    }
+}
+
+#[test]
+fn the_way_that_no_large_message_blocks_is_not_removed_without_a_word() {
+    const HARM: &str = "only over a bridge that a too large message blocks";
+    let down = "connection down\naddress edge:1883\ntopic a in 0";
+    let ask = |limit| of_edge_and_hub("topic a out 1", &format!("{limit}\n{down}"), &["check"]);
+    assert_says(&ask("max_packet_size 200"), &[HARM], &[]);
+    assert_says(&ask(""), &["[two-ways]"], &[HARM]);
 }
 
 #[test]

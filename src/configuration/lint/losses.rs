@@ -354,7 +354,9 @@ impl<'a> Losses<'a> {
             } else {
                 format!(" overlaps line {}", link.rule_at(narrow).1)
             };
-            Some(format!("forward each topic in one direction only ({file}:{number}{overlap})"))
+            Some(format!(
+                "forward each topic only from its publisher's broker ({file}:{number}{overlap})"
+            ))
         });
         Some(Advice { cause: "an old retained message overwrites a newer one".to_owned(), remedy })
     }

@@ -114,6 +114,8 @@ enum Cost {
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
+    /// A lazy bridge that also brings messages in loses some of those that make it connect.
+    ConnectsLess(String),
     /// A bridge is removed whose state somebody reads, on this topic.
     StateStaysDown(Topic),
     NoBridgeState,
@@ -144,7 +146,7 @@ impl fmt::Display for Cost {
             Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
             Self::NeedsMosquitto => f.write_str(
                 "do that only if the remote broker is mosquitto, because others may then refuse \
-                 the bridge. With those, forward each topic in one direction only",
+                 the bridge. With those, forward each topic only from its publisher's broker",
             ),
             Self::NeedsRetain => f.write_str("the remote broker must accept retained messages"),
             Self::NoReturn => f.write_str("then the bridge stays at any address that works"),
@@ -160,6 +162,9 @@ impl fmt::Display for Cost {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }
             Self::WorseWay { topic, to, how } => write!(f, "then `{topic}` reaches `{to}` {how}"),
+            Self::ConnectsLess(bridge) => {
+                write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
+            }
             Self::StateStaysDown(topic) => write!(f, "then its state on `{topic}` stays 0"),
             Self::NoStateAtAll => f.write_str(
                 "then no broker gets the state of the bridge; `notifications_local_only true` \
@@ -291,7 +296,12 @@ impl Fix {
             Some(
                 Cost::Qos2WithoutState | Cost::WorseWay { .. } | Cost::Duplicates | Cost::NotQueued,
             ) => 1,
-            Some(Cost::StateStaysDown(_) | Cost::NoBridgeState | Cost::NoStateAtAll) => 2,
+            Some(
+                Cost::ConnectsLess(_)
+                | Cost::StateStaysDown(_)
+                | Cost::NoBridgeState
+                | Cost::NoStateAtAll,
+            ) => 2,
             Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
         }
     }

@@ -87,7 +87,7 @@ pub enum Risk {
     SharedStore(String),
     #[error(
         "after a restart, bridge `{0}` would overwrite newer retained messages with the saved \
-         ones, unless it forwards each topic in one direction only"
+         ones, unless it forwards each topic only from its publisher's broker"
     )]
     StaleRetained(String),
     #[error("after a restart, `{0}` would get its session back without its shared subscription")]

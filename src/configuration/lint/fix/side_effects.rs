@@ -139,7 +139,7 @@ fn has_tight_queue(Config { settings, lines, .. }: &Config, sends: bool) -> bool
 
 /// The risk of a size limit at the receiving broker, which ends the connection over a message
 /// that is too large. With QoS 1, that message then blocks all others.
-fn size_limit(system: &System, link: &Link<'_>, direction: Direction) -> Option<Risk> {
+pub(super) fn size_limit(system: &System, link: &Link<'_>, direction: Direction) -> Option<Risk> {
     let node = if direction == Direction::Out { link.remote_node? } else { link.local_node };
     let Node { name, conf, .. } = &system.nodes[node];
     let has_limit = conf.lines.options.contains_key("max_packet_size")

@@ -47,7 +47,7 @@ fn find(system: &System, found: &mut Findings) {
             Severity::Warning,
             link.rule_at(out.rule),
             what,
-            "forward each topic in one direction only",
+            "forward each topic only from its publisher's broker",
         );
         if link.service().is_none() {
             found.propose([Change::Bridge(link.number, BridgeOption::TryPrivate)]);
