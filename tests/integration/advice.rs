@@ -579,6 +579,93 @@ fn qos_1_is_not_applied_where_it_can_block_a_later_bridge_or_a_second_address() 
 }
 
 #[test]
+fn a_higher_qos_is_not_applied_where_a_second_address_or_a_later_bridge_refuses_it() {
+    const HARM: &str = "in line 6; but a message with that QoS would then disconnect bridge";
+    const RULE: &str = "\ntopic a out\nnotifications false";
+    let on = |to, lines| format!("connection on\naddress {to}\nnotifications false\n{lines}");
+    let second = format!(" far:1885{RULE}");
+    for (of_bridge, of_hub, of_far, is_harmful) in [
+        (RULE, "max_qos 0".to_owned(), "", true),
+        (&second, String::new(), "max_qos 0", true),
+        (&second, String::new(), "max_qos 0\nlistener 1886", true),
+        (&second.replace("1885", "1886"), String::new(), "listener 1886\nmax_qos 0", true),
+        (RULE, on("far:1885", "topic a out 1"), "max_qos 0", true),
+        (RULE, on("10.0.0.9:1999 far:1885", "topic a out 2"), "max_qos 0", true),
+        (RULE, on("far:1885", "topic a out 0"), "max_qos 0", false),
+        (RULE, on("far:1885", "topic a out 1"), "max_qos 1", false),
+        (
+            RULE,
+            on("far:1885", "topic a out 1\nbridge_protocol_version mqttv50"),
+            "max_qos 0",
+            false,
+        ),
+    ] {
+        let said = of_three(of_bridge, &of_hub, of_far, &["check", "--losses"]);
+        assert_eq!(said.contains(HARM), is_harmful, "{said}");
+        let said = of_three(of_bridge, &of_hub, of_far, &["check", "--fix"]);
+        assert_eq!(said.contains("+topic a out 1"), !is_harmful, "{said}");
+    }
+}
+
+#[test]
+fn an_address_that_is_not_simulated_is_named_and_stops_the_fix() {
+    const GAP: &str = "Not checked: ./edge.conf:5: the bridge is simulated only with `hub`";
+    for second in [" far:1885", " backup.example.org:1999"] {
+        let said = of_three(&format!("{second}\ntopic a out"), "", "", &["check", "--fix"]);
+        assert_says(&said, &[GAP], &["+topic a out 1"]);
+    }
+    assert_says(
+        &of_three("\ntopic a out", "", "", &["check", "--fix"]),
+        &["+topic a out 1"],
+        &[GAP],
+    );
+
+    let edge =
+        format!("{OPEN}connection up\naddress one.example.org two.example.org\ntopic a out 1");
+    let assumed =
+        "`one.example.org:1883`, `two.example.org:1883`: this broker has default settings";
+    assert_says(&answer(&[("edge.conf", &edge)], &["check"]), &[assumed], &[]);
+}
+
+#[test]
+fn of_two_ways_the_one_with_a_second_address_stays() {
+    const COST: &str = "no longer uses the second address";
+    for rule in ["topic a out 1", "topic a in 1"] {
+        let ask = |first, second| {
+            let bridges =
+                format!("{first}\n{rule}\nconnection two\naddress hub:1884{second}\n{rule}");
+            of_three(&bridges, "", "", &["check"])
+        };
+        assert_says(&ask("", " far:1885"), &["remove the bridge that begins in line 4"], &[COST]);
+        assert_says(&ask(" far:1885", " far:1885"), &["begins in line 7"], &[COST]);
+        assert_says(&ask(" 10.0.0.9:1999", " far:1885"), &[COST], &[]);
+    }
+}
+
+#[test]
+fn a_way_over_a_third_broker_is_left_with_what_that_broker_loses() {
+    const REMOVES_DIRECT: &str = "remove the bridge that begins in ./edge.conf:4";
+    const SMALLER: Option<&str> = Some("only over a way with a lower size limit");
+    let bridges =
+        "\ntopic a out 1\nconnection side\naddress far:1885\ntopic a out 1\nnotifications false";
+    for (of_hub, of_far, cost) in [
+        ("", "message_size_limit 500", SMALLER),
+        ("message_size_limit 900", "message_size_limit 500", SMALLER),
+        ("", "bridge_max_packet_size 500", SMALLER),
+        ("", "retain_available false", Some("without the retain flag")),
+        ("", "max_queued_messages 5", Some("only over a broker with a short queue")),
+        ("message_size_limit 500", "message_size_limit 900", None),
+        ("", "", None),
+    ] {
+        // Each other removal would stop messages for `far`, or from there.
+        let of_far = format!("connection on\naddress hub:1884\ntopic # out 1\n{of_far}");
+        let said = of_three(bridges, of_hub, &of_far, &["check"]);
+        let cost = cost.map(|cost| format!("; then `a` reaches `hub` {cost}")).unwrap_or_default();
+        assert_says(&said, &[&format!("{REMOVES_DIRECT}{cost}\n")], &[]);
+    }
+}
+
+#[test]
 fn the_retain_flag_is_advised_with_the_later_bridge_that_it_disconnects() {
     const HARM: &str = "but a retained message would then disconnect bridge `on`";
     let on = "connection on\naddress far:1885\ntopic a out 1\nnotifications false";
@@ -596,6 +683,8 @@ fn the_retain_flag_is_advised_with_the_later_bridge_that_it_disconnects() {
 fn a_refusal_at_one_address_says_nothing_of_the_others() {
     let said = of_three(" far:1885\ntopic a out 1", "retain_available false", "", &["check"]);
     assert_says(&said, &["bridge up never connects to one of its addresses: hub refuses"], &[]);
+    let said = of_three(" far:1885\ntopic a out 1", "protocol websockets", "", &["check"]);
+    assert_says(&said, &["[unreachable]: bridge up never connects to one of its addresses"], &[]);
 }
 
 #[test]
@@ -631,6 +720,12 @@ fn of_two_ways_the_better_one_stays() {
         ("topic a out 1", down("topic a in 1\nnotification_topic state"), "./edge.conf:4"),
         ("topic a out 1\nbridge_outgoing_retain false", down("topic a in 1"), "./edge.conf:4"),
         ("topic a out 1\nbridge_max_packet_size 200", down("topic a in 1"), "./edge.conf:4"),
+        ("topic a out 1\nbridge_tls_use_os_certs true", down("topic a in 1"), "./edge.conf:4"),
+        (
+            "topic a out 1",
+            format!("allow_anonymous false\n{}", down("topic a in 1")),
+            "./edge.conf:4",
+        ),
         ("topic a out 1", down("topic a in 1\ntry_private false"), "line 4"),
         ("topic a out 0", down("topic a in 1\nstart_type lazy"), "line 4"),
         ("topic a out 1", down("topic a in 0"), "line 4"),
@@ -645,8 +740,10 @@ fn of_two_ways_the_better_one_stays() {
 fn a_lazy_bridge_keeps_the_rule_that_lets_it_connect() {
     let advice =
         "fix: remove the bridge that begins in line 4; then `a` reaches `hub` only over a lazy";
-    for other_rule in ["", "topic rare out 1"] {
-        let up = format!("topic a out 1\ntopic b in 1\nstart_type lazy\n{other_rule}");
+    for other_rules in
+        ["topic b in 1", "topic b in 1\ntopic rare out 1", "topic log out 0", "topic rare out 1"]
+    {
+        let up = format!("topic a out 1\nstart_type lazy\n{other_rules}");
         let down = "connection down\naddress edge:1883\ntopic a in 1";
         assert_says(&of_edge_and_hub(&up, down, &["check"]), &[advice], &[]);
     }

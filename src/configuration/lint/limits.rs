@@ -284,7 +284,11 @@ fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Fac
         }
         (None, None) => format!("this broker has default settings, and accepts the bridge{hint}"),
     };
-    assumed.add(format!("`{address}`"), fact);
+    // If one of its addresses is known, the others are a gap.
+    let others = link.addresses().filter(|_| link.remote_node.is_none());
+    for address in std::iter::once(address).chain(others.filter(|other| *other != address)) {
+        assumed.add(format!("`{address}`"), &fact);
+    }
 }
 
 pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
@@ -345,6 +349,12 @@ pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
             link.settings.threshold
         );
         gaps.push(Gap::at(link.at(link.lines.line_or_start("start_type")), fact));
+    }
+    if link.at_each_address().count() > 1
+        && let Some(remote) = system.remote_node(link)
+    {
+        let fact = format!("the bridge is simulated only with `{}`", remote.name);
+        gaps.push(Gap::at(link.at(link.lines.line_or_start("address")), fact));
     }
     for (flow, line) in system.stalling_flows(link) {
         let image = flow.sender.and_then(|node| system.nodes[node].conf.image());

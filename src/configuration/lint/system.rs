@@ -280,6 +280,13 @@ impl System {
         })
     }
 
+    /// Whether a message that goes out with this QoS ends the bridge's connection. With MQTT 5, the
+    /// remote broker announces its maximum, and the bridge keeps to it.
+    pub(super) fn refuses_qos(&self, link: &Link<'_>, qos: QoS) -> bool {
+        link.settings.level != ProtocolLevel::V5
+            && self.remote_limits(link).is_some_and(|limits| limits.max_qos < qos)
+    }
+
     /// Whether the retain flag of a message in this direction ends the bridge's connection.
     pub(super) fn refuses_retained(&self, link: &Link<'_>, direction: Direction) -> bool {
         if direction == Direction::In {
@@ -369,20 +376,26 @@ impl<'a> Link<'a> {
             .flat_map(|link| inflight::flows(link.settings, link.local_node, link.remote_node))
     }
 
+    /// Its addresses, without the number that `address HOST PORT` has as a second host.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = &'a Address> + use<'a> {
+        self.settings.addresses.iter().filter(|address| address.host.parse::<u16>().is_err())
+    }
+
+    pub(super) fn has_second_address(&self) -> bool {
+        self.addresses().count() > 1
+    }
+
+    /// The broker to which an address leads, and the port as the config file of that broker names it.
+    fn broker_at(&self, address: &Address) -> Option<(usize, u16)> {
+        self.conf.site()?.leads.get(address)?.broker()
+    }
+
     /// This link once for each broker to which its addresses lead.
     pub(super) fn at_each_address(&self) -> impl Iterator<Item = Self> + use<'a> {
-        let link @ Self { conf, settings, remote_node, .. } = *self;
-        let mut remotes = BTreeSet::from([remote_node]);
-        // A number is the port of `address HOST PORT`.
-        let hosts: Vec<_> = settings
-            .addresses
-            .iter()
-            .filter(|address| address.host.parse::<u16>().is_err())
-            .collect();
-        if hosts.len() > 1 {
-            remotes.extend(
-                hosts.iter().map(|address| Some(conf.site()?.leads.get(address)?.broker()?.0)),
-            );
+        let link = *self;
+        let mut remotes = BTreeSet::from([link.remote_node]);
+        if self.has_second_address() {
+            remotes.extend(self.addresses().map(|address| Some(self.broker_at(address)?.0)));
         }
         remotes.into_iter().map(move |remote_node| Self { remote_node, ..link })
     }
@@ -395,11 +408,8 @@ impl<'a> Link<'a> {
     /// The port to which the bridge connects, as the config file of the remote broker names it.
     /// Docker may publish that port under another number.
     pub(super) fn remote_port(&self) -> u16 {
-        let inside = self
-            .settings
-            .addresses
-            .iter()
-            .find_map(|address| Some(self.conf.site()?.leads.get(address)?.broker()?.1));
+        let mut ends = self.settings.addresses.iter().filter_map(|address| self.broker_at(address));
+        let inside = ends.find(|(node, _)| Some(*node) == self.remote_node).map(|(_, port)| port);
         inside.or(self.settings.addresses.first().map(|address| address.port)).unwrap_or_default()
     }
 

@@ -114,8 +114,10 @@ enum Cost {
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
-    /// A lazy bridge that also brings messages in loses some of those that make it connect.
+    /// A lazy bridge loses some of the messages that make it connect.
     ConnectsLess(String),
+    /// A topic no longer goes over this bridge, which has a second address.
+    NoSecondAddress(Topic, String),
     /// A bridge is removed whose state somebody reads, on this topic.
     StateStaysDown(Topic),
     NoBridgeState,
@@ -164,6 +166,9 @@ impl fmt::Display for Cost {
             Self::WorseWay { topic, to, how } => write!(f, "then `{topic}` reaches `{to}` {how}"),
             Self::ConnectsLess(bridge) => {
                 write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
+            }
+            Self::NoSecondAddress(topic, bridge) => {
+                write!(f, "then `{topic}` no longer uses the second address of bridge `{bridge}`")
             }
             Self::StateStaysDown(topic) => write!(f, "then its state on `{topic}` stays 0"),
             Self::NoStateAtAll => f.write_str(
@@ -298,6 +303,7 @@ impl Fix {
             ) => 1,
             Some(
                 Cost::ConnectsLess(_)
+                | Cost::NoSecondAddress(..)
                 | Cost::StateStaysDown(_)
                 | Cost::NoBridgeState
                 | Cost::NoStateAtAll,

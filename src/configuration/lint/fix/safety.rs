@@ -69,6 +69,8 @@ pub enum Risk {
     SizeLimit(String),
     #[error("a few messages above `bridge_max_packet_size` would block bridge `{0}`")]
     BridgeSizeLimit(String),
+    #[error("a message with that QoS would then disconnect bridge `{0}` (`max_qos`)")]
+    RefusedQos(String),
     #[error("a retained message would then disconnect bridge `{0}`")]
     RefusedRetained(String),
     #[error("if {0} is `{1}`, that broker's limits can block the bridge or drop messages")]

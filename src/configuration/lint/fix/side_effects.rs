@@ -18,11 +18,15 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
         let risks = match *change {
             Change::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
-                vec![of_new_rule(system, links, &links[link], Some(old), new)]
+                vec![
+                    of_higher_qos(system, links, &links[link], Some(old), new),
+                    of_new_rule(system, links, &links[link], Some(old), new),
+                ]
             }
-            Change::AddRule(link, ref new) => {
-                vec![of_new_rule(system, links, &links[link], None, new)]
-            }
+            Change::AddRule(link, ref new) => vec![
+                of_higher_qos(system, links, &links[link], None, new),
+                of_new_rule(system, links, &links[link], None, new),
+            ],
             Change::Broker(node, BrokerOption::Persistence | BrokerOption::Location(_)) => vec![
                 of_stale_retained(system, links, node),
                 of_shared_subscription(&system.nodes[node], fix),
@@ -43,6 +47,33 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
         }
     }
     all
+}
+
+/// Finds a bridge whose remote broker refuses a QoS that the `old` rule did not have.
+fn of_higher_qos(
+    system: &System,
+    links: &[Link<'_>],
+    link: &Link<'_>,
+    old: Option<&BridgeRule>,
+    new: &BridgeRule,
+) -> Option<Risk> {
+    for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
+        let refusal = |link: &Link<'_>, direction| {
+            let is_refused = direction == Direction::Out && system.refuses_qos(link, qos);
+            is_refused.then(|| Risk::RefusedQos(link.settings.name.clone()))
+        };
+        for direction in DIRECTIONS {
+            let has_qos = |rule: &BridgeRule| rule.goes(direction) && rule.qos() >= qos;
+            let leg = Leg { link: *link, rule: new, direction };
+            if has_qos(new)
+                && !old.is_some_and(has_qos)
+                && let Some(risk) = leg.find_risk(links, |leg| leg.rule.qos() >= qos, refusal)
+            {
+                return Some(risk);
+            }
+        }
+    }
+    None
 }
 
 /// What stands against a rule that sends with QoS 1 or 2 where the `old` one did not.
@@ -81,10 +112,7 @@ fn of_new_rule(
         leg.find_risk(links, |leg| leg.rule.qos() > QoS::AtMostOnce, blocking_limit)
     };
     let does_harm = |link: &Link<'_>| {
-        let refuses_qos = directions.contains(&Direction::Out)
-            && link.settings.level != ProtocolLevel::V5
-            && system.remote_limits(link).is_some_and(|limits| limits.max_qos < new.qos());
-        refuses_qos
+        directions.contains(&Direction::Out) && system.refuses_qos(link, new.qos())
             || tight_queue(link).is_some()
             || directions.iter().any(|direction| blocking_limit(link, *direction).is_some())
     };
@@ -127,7 +155,7 @@ fn of_possible_remote(
 
 /// Whether a broker queues less than mosquitto does by default. A QoS 0 message is sent at once, but
 /// with QoS 1 it needs a place in flight or in the queue.
-fn has_tight_queue(Config { settings, lines, .. }: &Config, sends: bool) -> bool {
+pub(super) fn has_tight_queue(Config { settings, lines, .. }: &Config, sends: bool) -> bool {
     let limits = &settings.limits;
     // In mosquitto, each queued QoS 0 message keeps one of the places in flight.
     let loses_places = sends && limits.queue_qos0_messages && limits.like_mosquitto;

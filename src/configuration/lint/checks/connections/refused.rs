@@ -3,6 +3,7 @@
 
 use twinboard_messaging::broker::reasons::{Ending, Refusal};
 
+use super::never_connects;
 use crate::conf::MistakeKind;
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::inflight::{NO_LIMIT, announces_limit};
@@ -91,12 +92,10 @@ fn find(system: &System, found: &mut Findings) {
                 "change this setting of the remote broker, or change the bridge so that the setting allows it",
             ),
         };
-        // Only one of its addresses was tried.
-        let place = if link.settings.addresses.len() > 1 { " to one of its addresses" } else { "" };
         found.add(
             Severity::Warning,
             link.at(link.lines.line_or_start(option)),
-            format!("bridge {} never connects{place}: {why}", link.settings.name),
+            never_connects(link, why),
             fix,
         );
         if is_about_retain {

@@ -8,6 +8,7 @@ use core::net::IpAddr;
 use twinboard_messaging::broker::Address;
 use twinboard_messaging::broker::transport::Protocol;
 
+use super::never_connects;
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
 use crate::conf::reach::{Login, Reach};
@@ -46,11 +47,10 @@ fn find(system: &System, found: &mut Findings) {
             .iter()
             .find_map(|address| address_problem(system, &link, address))
         {
-            let what = format!("bridge {} never connects: {what}", link.settings.name);
             found.add_corrected(
                 Severity::Warning,
                 link.at(link.lines.line_or_start("address")),
-                what,
+                never_connects(&link, what),
                 fix,
             );
         }
