@@ -636,8 +636,10 @@ fn of_two_ways_the_one_with_a_second_address_stays() {
                 format!("{first}\n{rule}\nconnection two\naddress hub:1884{second}\n{rule}");
             of_three(&bridges, "", "", &["check"])
         };
-        assert_says(&ask("", " far:1885"), &["remove the bridge that begins in line 4"], &[COST]);
-        assert_says(&ask(" far:1885", " far:1885"), &["begins in line 7"], &[COST]);
+        let advice =
+            ["begins in line 4; then `a` reaches", "only while a bridge uses that address"];
+        assert_says(&ask("", " far:1885"), &advice, &[COST]);
+        assert_says(&ask(" far:1885", " far:1885"), &["begins in line 7\n"], &[COST]);
         assert_says(&ask(" 10.0.0.9:1999", " far:1885"), &[COST], &[]);
     }
 }
@@ -763,6 +765,18 @@ fn a_removed_bridge_names_the_state_that_stays_behind() {
     let up = "topic a out 1\nnotification_topic up";
     let down = "connection down\naddress edge:1883\ntopic a in 1\nnotification_topic down";
     assert_says(&of_edge_and_hub(up, down, &["check"]), &["its state on `down` stays 0"], &[]);
+}
+
+#[test]
+fn the_advice_to_separate_the_ports_names_the_releases_that_then_queue_nothing() {
+    let conf = "allow_anonymous false\nlistener 1883\nlistener 1884\nallow_anonymous true\n";
+    let compose = "services:\n  hub:\n    image: eclipse-mosquitto\n    volumes:\n      \
+                   - ./mosquitto.conf:/mosquitto/config/mosquitto.conf\n";
+    let files = [("mosquitto.conf", conf), ("compose.yml", compose)];
+    for files in [&files[..1], &files] {
+        let price = "the first line (then mosquitto 2.0.12 to 2.0.22 queue no messages";
+        assert_says(&answer(files, &["check"]), &[price], &[]);
+    }
 }
 
 #[test]

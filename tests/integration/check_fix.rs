@@ -140,7 +140,7 @@ fn qos_1_is_only_advice_where_it_can_make_something_worse() {
             "in a loop",
         ),
         // A third broker gets the messages only as long as they have QoS 0.
-        ("topic t out", further, "a message on `t` would no longer arrive"),
+        ("topic t out", further, "that QoS would then disconnect bridge `on`"),
     ] {
         let mut files = edge_and_hub(of_bridge, of_hub).to_vec();
         let third = format!("listener 1885 127.0.0.1\nallow_anonymous true\nmax_qos 0\n{SAVES}");

@@ -51,7 +51,7 @@ pub(crate) const UNSAVED_BRIDGE: Bug<Cure> = Bug {
 /// A broker with `per_listener_settings true` has it.
 pub(crate) const NO_OFFLINE_QUEUES: Bug = Bug {
     patches: Some(12..=22),
-    effect: "queue no messages for a client or a bridge that is offline",
+    effect: "queue no messages for offline clients and bridges",
     cure: (),
 };
 

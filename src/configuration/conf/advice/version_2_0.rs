@@ -4,6 +4,7 @@ use super::bugs::NO_OFFLINE_QUEUES;
 use super::correction::{Action, Correction};
 use crate::conf::mosquitto::value::number_in_2_0;
 use crate::conf::mosquitto::{Config, Line};
+use crate::conf::site::Image;
 use crate::conf::{Mistake, MistakeKind};
 
 /// The official image has no tag `2.1`.
@@ -78,14 +79,16 @@ fn for_anonymous_clients(line: usize, conf: &Config) -> Correction {
         let (file, number) = conf.at(other);
         rename.and(Correction::new(other, Action::Remove, format!("remove {file}:{number}")))
     } else {
-        let has_bug = conf.image().is_none_or(|image| NO_OFFLINE_QUEUES.is_in(image));
-        Correction::by_hand(format!("in place of this line, {}", separate_listeners(has_bug)))
+        Correction::by_hand(format!("in place of this line, {}", separate_listeners(conf)))
     }
 }
 
-/// How listeners get different logins. `has_bug` says that the broker may have [`NO_OFFLINE_QUEUES`].
-pub(crate) fn separate_listeners(has_bug: bool) -> String {
-    let price = if has_bug { format!(" (then {NO_OFFLINE_QUEUES})") } else { String::new() };
+/// How listeners get different logins.
+pub(crate) fn separate_listeners(conf: &Config) -> String {
+    // An image without a version in its tag counts as 2.1, but an older one may have been pulled.
+    let may_have_bug =
+        conf.image().is_none_or(|image| image == Image::V2_1 || NO_OFFLINE_QUEUES.is_in(image));
+    let price = if may_have_bug { format!(" (then {NO_OFFLINE_QUEUES})") } else { String::new() };
     format!(
         "make `per_listener_settings true` the first line{price}, and move `allow_anonymous`, \
          `password_file` and `acl_file` below each `listener`"

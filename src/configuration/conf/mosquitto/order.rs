@@ -12,14 +12,12 @@ use super::Config;
 use super::line::Line;
 use super::options::{ConfOption, Section, Twice};
 use super::value::{Kind, Remarks};
-use crate::conf::advice::bugs::NO_OFFLINE_QUEUES;
 use crate::conf::advice::version_2_0::separate_listeners;
 use crate::conf::error::Mistake;
 use crate::conf::site::Image;
 
 fn per_listener(config: &Config) -> String {
-    let has_bug = config.image().is_some_and(|image| NO_OFFLINE_QUEUES.is_in(image));
-    format!("for ports that differ, {}", separate_listeners(has_bug))
+    format!("for ports that differ, {}", separate_listeners(config))
 }
 
 /// The sections to which the next lines belong, each by the number of its first line.
@@ -234,8 +232,8 @@ impl<'a> Order<'a> {
                          in another file",
                         config.place(other, line.number)
                     ),
-                    None => "remove this line, or, if it is meant for a bridge, \
-                             put a line `connection NAME` above it"
+                    None => "remove this line; a bridge begins with `connection NAME`, \
+                             and needs an `address`"
                         .to_owned(),
                 };
                 return Err(missing("a bridge", "connection").with_help(help));

@@ -429,7 +429,7 @@ fn mistakes_in_a_line() {
 
     check("port x", "`port` takes a number, not `x`");
     check("topic # in", "`topic` belongs to a bridge, and there is no `connection` above it");
-    check("address x", "put a line `connection NAME` above it");
+    check("address x", "begins with `connection NAME`, and needs an `address`");
     check("connection", "`connection` needs a value");
 }
 

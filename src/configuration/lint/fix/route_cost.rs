@@ -66,6 +66,7 @@ impl Baseline<'_> {
         };
         let sizes = links.iter().flat_map(|link| DIRECTIONS.map(|it| max_size(fixed, link, it)));
         let sizes: BTreeSet<_> = sizes.flatten().collect();
+        let has_one_address: &Quality<'_> = &|link, _| !link.has_second_address();
         let is_eager: &Quality<'_> = &|link, _| link.settings.start != StartType::Lazy;
         let retains: &Quality<'_> = &|link, hop| {
             link.keeps_retain_flag(hop.direction)
@@ -77,6 +78,7 @@ impl Baseline<'_> {
             &|_, hop| conf(hop.from).is_none_or(|conf| !has_tight_queue(conf, true));
         lost("only over a bridge that never connects", connects)
             .or_else(|| lost("only over a bridge that a too large message blocks", cannot_block))
+            .or_else(|| lost("only while a bridge uses that address", has_one_address))
             .or_else(|| sizes.into_iter().find_map(lost_size))
             .or_else(|| lost("only over a lazy bridge", is_eager))
             .or_else(|| lost("without the retain flag", retains))
@@ -87,9 +89,9 @@ impl Baseline<'_> {
 
     /// Whether a bridge is reported as refused or unreachable. The simulation lets it connect nevertheless.
     fn never_connects(&self, link: &Link<'_>) -> bool {
-        let (file, line) = link.at(link.lines.line_or_start("address"));
+        let (file, number) = link.at(link.lines.line_or_start("address"));
         self.walks.refused.contains_key(&link.number)
-            || self.mistakes.get(&(file.to_owned(), line)) == Some(&"unreachable")
+            || self.mistakes.get(&(file.to_owned(), number)) == Some(&"unreachable")
     }
 
     /// Finds a remaining lazy bridge that no longer sends all the topics for which it connected.

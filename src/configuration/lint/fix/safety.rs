@@ -440,3 +440,22 @@ fn arrivals(walks: &Walks) -> BTreeMap<Sent<'_>, BTreeMap<(usize, &Topic), QoS>>
     }
     all
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::lint::fixtures::system;
+
+    #[test]
+    fn the_simulation_rejects_a_fix_after_which_a_message_does_not_arrive() {
+        let edge =
+            "listener 2\nconnection up\naddress localhost:1\nnotifications false\ntopic t out";
+        let stops = Risk::Stops(Topic::parse("t").expect("a topic"));
+        for (hub, expected) in [("listener 1\nmax_qos 0", Some(stops)), ("listener 1", None)] {
+            let system = system(&[("hub.conf", hub), ("edge.conf", edge)]);
+            let baseline = Baseline::of(&system);
+            let raise = Change::qos(&baseline.links[0], 0, QoS::AtLeastOnce);
+            assert_eq!(baseline.harm(&[raise]), expected);
+        }
+    }
+}

@@ -54,7 +54,7 @@ impl AbsentFiles {
                 counted(paths.len(), "file")
             ),
             fix: format!(
-                "mosquitto needs each one, so add it or correct its path; ignore this if the \
+                "mosquitto needs each one: add it or correct its path; ignore this if the \
                  broker's machine has the files{}",
                 String::from_iter(other_sources)
             ),
