@@ -7,14 +7,16 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use twinboard::conf::Folder;
 use twinboard::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
 use twinboard::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
-use twinboard::system::{Action, Command, System};
+use twinboard::system::{Action, BridgeName, Command, System};
 use twinboard::world::Snapshot;
 
 use crate::common::answer::{OPEN, assert_says};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::live;
-use crate::common::world::{World, broker};
-use crate::rumqttd::{act, change_lines, run, run_plain, subscriber, topics_until_end, with_lines};
+use crate::common::world::{BRIDGE, World, broker};
+use crate::rumqttd::{
+    act, at_rest, change_lines, run, run_plain, subscriber, topics_until_end, with_lines,
+};
 
 pub fn address(world: &World, board: &str) -> SocketAddr {
     (Ipv4Addr::LOCALHOST, broker(world.snapshot(), board).port).into()
@@ -290,6 +292,42 @@ fn a_new_rule_of_the_relay_brings_200_retained_messages_and_says_if_more_may_be_
     });
     assert!(!has_note(world.snapshot(), &["a/#", "may be missing"]));
     world.end();
+}
+
+/// Queues more than 100 messages at each broker while the relay is stopped, and reads them at the other.
+fn check_backlogs_in_both_directions(world: &mut World, qos: QoS) {
+    let relay = |action| Command::Bridge { bridge: BridgeName::new(BRIDGE), action };
+    at_rest(world, relay(Action::Stop));
+    let mut witness = subscriber(world, "board2", "+");
+    let backlogs = [("board1", "board2"), ("board2", "board1")].map(|(from, to)| {
+        let mut reader = subscriber(world, to, &format!("{from}/#"));
+        reader.may_reuse_ids = true;
+        let mut writer = subscriber(world, from, "writer");
+        let sent = publish_many(&mut writer, from, 250, "1", qos, false);
+        publish_many(&mut writer, &format!("{from}/end"), 1, "end", qos, false);
+        (sent, reader)
+    });
+    world.execute_ok(relay(Action::Start));
+    for (sent, mut reader) in backlogs {
+        assert_eq!(topics_until_end(&mut reader), sent);
+    }
+    witness.publish("last", "end", QoS::AtMostOnce, false).expect("sent");
+    assert_eq!(topics_until_end(&mut witness), [""; 0], "nobody has published these");
+}
+
+/// rumqttd acknowledges nothing to a client that has 100 of its messages unacknowledged, and the
+/// relay acknowledges only what the other broker has.
+#[test]
+fn backlogs_in_both_directions_do_not_wait_for_each_other() {
+    for (lines, qos) in [
+        ("topic board1/# in 1\ntopic board2/# out 1\n", QoS::AtLeastOnce),
+        ("topic board1/# in 2\ntopic board2/# out 2\n", QoS::ExactlyOnce),
+        ("topic board1/# both 1\ntopic board2/# both 2\n", QoS::ExactlyOnce),
+        ("topic board1/# in 1\ntopic board2/# out 1\ntry_private false\n", QoS::AtLeastOnce),
+    ] {
+        let system = with_lines(&["rumqttd"], lines).expect("a system");
+        run(system, |world| check_backlogs_in_both_directions(world, qos));
+    }
 }
 
 #[test]

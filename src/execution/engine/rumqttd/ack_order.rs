@@ -39,6 +39,10 @@ impl<P> AckOrder<P> {
         self.0.pop_front_if(|(_, answer)| answer.is_some())?.1
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

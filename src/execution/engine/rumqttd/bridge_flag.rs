@@ -13,6 +13,7 @@ use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::{
     Error, LastWillProperties, Packet, Protocol, PubAck, PubAckReason, PublishProperties,
 };
+use twinboard_configuration::conf::rumqttd::MAX_INFLIGHT;
 use twinboard_messaging::mqtt::packet::{self, ProtocolLevel};
 use twinboard_messaging::mqtt::{QoS, codec};
 
@@ -38,6 +39,11 @@ pub(super) struct WithBridgeFlag {
 }
 
 impl WithBridgeFlag {
+    /// Whether the client is a bridge, and has as many unacknowledged messages as the router allows.
+    pub(super) fn is_bridge_with_full_window(&self) -> bool {
+        self.has_flag && self.acks.borrow().len() >= MAX_INFLIGHT
+    }
+
     /// The user properties that carry the publishing bridge and the retain flag through the router.
     fn marks(&self, retain: bool) -> Vec<(String, String)> {
         let mut marks = Vec::new();

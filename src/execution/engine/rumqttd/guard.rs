@@ -98,6 +98,10 @@ fn peek_qos2_id(stream: &[u8]) -> Option<u16> {
 }
 
 impl<P> Guarded<P> {
+    pub(super) fn inner(&self) -> &P {
+        &self.protocol
+    }
+
     fn ping(&mut self, purpose: Ping) -> Packet {
         self.pings.get_mut().push_back(purpose);
         Packet::PingReq(PingReq)

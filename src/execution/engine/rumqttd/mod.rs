@@ -3,8 +3,8 @@
 //! - To be measured, it runs as it is, with settings for high load: large segments, so that a slow
 //!   subscriber still finds old messages, and one thread for each processor, which is faster for
 //!   most loads than the single one of its own program.
-//! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`), and is kept from
-//!   known crashes (`guard`).
+//! - For a board, it has small segments, accepts the lab's relays (`bridge_flag`, `held_acks`), and
+//!   is kept from known crashes (`guard`).
 //! - For a board with `persistence true`, the `journal` does that, and also saves its state.
 //!
 //! rumqttd has no call to stop it, so its process is ended. It refuses keep-alive 0. A listener
@@ -14,6 +14,7 @@ mod ack_order;
 mod bridge_flag;
 mod bridge_qos;
 mod guard;
+mod held_acks;
 pub(crate) mod journal;
 
 use std::io;
@@ -32,8 +33,7 @@ use twinboard_configuration::conf::rumqttd::{
     MAX_INFLIGHT, MAX_PACKET_BYTES, MAX_RETAINED, SEGMENT_BYTES, SEGMENTS,
 };
 
-use self::bridge_flag::WithBridgeFlag;
-use self::guard::Guarded;
+use self::held_acks::WithoutHeldAcks;
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, free_ports, io_error};
 
@@ -78,7 +78,7 @@ pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
 /// As [`run`] for MQTT 3.1.1, but for a board.
 #[doc(hidden)]
 pub fn run_for_board(port: u16) -> io::Result<()> {
-    runtime_for_board()?.block_on(serve(port, Guarded::<WithBridgeFlag>::default(), BOARD_SEGMENTS))
+    runtime_for_board()?.block_on(serve(port, WithoutHeldAcks::default(), BOARD_SEGMENTS))
 }
 
 /// As [`run_for_board`], with a journal in the working folder. It returns after a stop.
