@@ -196,6 +196,21 @@ fn no_process_outlives_a_lab_that_is_killed() {
     }
 }
 
+/// The lab is killed after it has started the process, and before that has asked to end with it.
+#[test]
+fn a_program_does_not_start_after_the_end_of_the_lab_that_has_asked_for_it() {
+    let start = |parent: u32| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+        command.args(["die-with-parent", "sh", "-c", "echo started $TWINBOARD_PARENT"]);
+        command.env("TWINBOARD_PARENT", parent.to_string()).output().expect("it starts")
+    };
+    let mut ended = Command::new("true").spawn().expect("it starts");
+    ended.wait().expect("it ends");
+    let orphan = start(ended.id());
+    assert_eq!((orphan.status.success(), &orphan.stdout[..]), (false, &b""[..]));
+    assert_eq!(start(std::process::id()).stdout, b"started\n");
+}
+
 #[test]
 fn no_process_outlives_a_stop_signal_to_the_lab_and_to_the_supervisor() {
     let lab = Lab::start(&format!("echo $PPID > supervisor; {FAMILY}"));

@@ -8,6 +8,8 @@ use std::process::Command;
 
 /// The command of twinboard that starts another program in this way.
 pub const COMMAND: &str = "die-with-parent";
+/// The environment variable that tells that command the process id of its parent.
+const PARENT: &str = "TWINBOARD_PARENT";
 
 /// The command that starts `program` through twinboard's own file, `own_executable`. Only Linux
 /// needs this. On Windows `child_process` ends the child, and other systems cannot.
@@ -18,7 +20,7 @@ pub(super) fn command(own_executable: &Path, program: &Path, arguments: &[OsStri
         return command;
     }
     let mut command = Command::new(own_executable);
-    command.arg(COMMAND).arg(program).args(arguments);
+    command.arg(COMMAND).arg(program).args(arguments).env(PARENT, std::process::id().to_string());
     command
 }
 
@@ -33,7 +35,12 @@ pub fn exec_program(program: &OsString, arguments: &[OsString]) -> io::Error {
     if let Err(error) = set_parent_process_death_signal(Some(Signal::KILL)) {
         return error.into();
     }
-    Command::new(program).args(arguments).exec()
+    // The signal does not come for a parent that has ended before this call.
+    let parent = std::os::unix::process::parent_id().to_string();
+    if std::env::var(PARENT).is_ok_and(|expected| expected != parent) {
+        return io::Error::other("the program that has asked for it has ended");
+    }
+    Command::new(program).args(arguments).env_remove(PARENT).exec()
 }
 
 /// Always fails: this system cannot end a child with its parent.
