@@ -1,29 +1,70 @@
 //! Finds free ports of loopback, for brokers in other processes and for tests.
+//!
+//! Such a port stays unbound until its broker listens, and again while that broker is stopped. So
+//! that no other Twinboard process takes it then, each process takes its ports from a block that it
+//! has claimed. A claim is a UDP socket on the block's first port. It ends with its process, or
+//! when the block is used up, so that a long run does not gather them.
 
 use std::hash::{BuildHasher, RandomState};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io::ErrorKind;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use socket2::{Domain, Socket, Type};
 
 /// Private ports of brokers are chosen from `FIRST_PORT..FIRST_PORT + PORT_COUNT`.
 const FIRST_PORT: u16 = 12_000;
-const PORT_COUNT: u64 = 18_000;
-/// How many random ports are tried before the search for free ports fails.
+const PORT_COUNT: u16 = 18_000;
+const BLOCK_SIZE: u16 = 50;
+/// How many ports and claimed blocks are tried before the search for free ports fails.
 const MAX_TRIES: usize = 1_000;
 
 /// `count` different ports that are free now, below the range that systems use for outgoing
 /// connections. None if there are not so many.
 pub fn free(count: usize) -> Option<Vec<u16>> {
-    // The ports are taken in turn, because that of a stopped broker is free but still needed.
-    static NEXT: LazyLock<AtomicU64> =
-        LazyLock::new(|| (RandomState::new().hash_one(0) % PORT_COUNT).into());
-    let offset =
-        || u16::try_from(NEXT.fetch_add(1, Ordering::Relaxed) % PORT_COUNT).unwrap_or_default();
-    let tries = (0..MAX_TRIES).map(|_| FIRST_PORT + offset());
-    let ports: Vec<_> = tries.filter(|port| try_port(*port).is_ok()).take(count).collect();
-    if ports.len() == count { Some(ports) } else { None }
+    static SEARCH: LazyLock<Mutex<Search>> = LazyLock::new(|| {
+        let block = RandomState::new().hash_one(0) % u64::from(PORT_COUNT / BLOCK_SIZE);
+        Search::from_block(u16::try_from(block).unwrap_or_default()).into()
+    });
+    SEARCH.lock().take(count)
+}
+
+/// Takes the ports in turn, because that of a stopped broker is free but still needed.
+struct Search {
+    /// The next port, counted from [`FIRST_PORT`].
+    offset: u16,
+    claim: Option<UdpSocket>,
+}
+
+impl Search {
+    fn from_block(block: u16) -> Self {
+        Self { offset: block * BLOCK_SIZE, claim: None }
+    }
+
+    fn take(&mut self, count: usize) -> Option<Vec<u16>> {
+        let tries = (0..MAX_TRIES).filter_map(|_| self.next_port());
+        let ports: Vec<_> = tries.filter(|port| try_port(*port).is_ok()).take(count).collect();
+        if ports.len() == count { Some(ports) } else { None }
+    }
+
+    /// None at the first port of a block, because a node of a cluster needs its port for UDP.
+    fn next_port(&mut self) -> Option<u16> {
+        let port = FIRST_PORT + self.offset;
+        let begins_block = self.offset.is_multiple_of(BLOCK_SIZE);
+        let step = if begins_block && !self.claim(port) { BLOCK_SIZE } else { 1 };
+        self.offset = (self.offset + step) % PORT_COUNT;
+        (!begins_block).then_some(port)
+    }
+
+    /// Returns false if another process has the block. Where UDP is forbidden, none has a claim.
+    fn claim(&mut self, first_port: u16) -> bool {
+        match UdpSocket::bind((Ipv4Addr::LOCALHOST, first_port)) {
+            Ok(claim) => self.claim = Some(claim),
+            Err(error) => return error.kind() != ErrorKind::AddrInUse,
+        }
+        true
+    }
 }
 
 /// A free port on the loopback that no other test gets while it is closed. A port found by binding
@@ -39,4 +80,18 @@ fn try_port(port: u16) -> std::io::Result<()> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.set_reuse_address(cfg!(unix))?;
     socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_searches_that_begin_at_one_port_get_different_ones() {
+        let mut searches = [Search::from_block(7), Search::from_block(7)];
+        let [first, second] = searches.each_mut().map(|search| search.take(5).expect("5 ports"));
+        assert!(first.iter().all(|port| !second.contains(port)), "{first:?} and {second:?}");
+        let claim = searches[0].claim.as_ref().expect("a claim");
+        assert!(!first.contains(&claim.local_addr().expect("it is bound").port()));
+    }
 }
