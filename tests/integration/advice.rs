@@ -636,11 +636,46 @@ fn of_two_ways_the_one_with_a_second_address_stays() {
                 format!("{first}\n{rule}\nconnection two\naddress hub:1884{second}\n{rule}");
             of_three(&bridges, "", "", &["check"])
         };
-        let advice =
-            ["begins in line 4; then `a` reaches", "only while a bridge uses that address"];
+        let advice = [
+            "begins in line 4; then `a` reaches",
+            "only over a bridge that may move to another address",
+        ];
         assert_says(&ask("", " far:1885"), &advice, &[COST]);
         assert_says(&ask(" far:1885", " far:1885"), &["begins in line 7\n"], &[COST]);
         assert_says(&ask(" 10.0.0.9:1999", " far:1885"), &[COST], &[]);
+    }
+}
+
+#[test]
+fn a_bridge_is_said_to_fail_only_if_it_fails_at_the_broker_that_the_message_must_reach() {
+    const FAILS: &str = "only over a connection that always fails";
+    let bridges = " far:1885\ntopic a out 1\nconnection two\naddress hub:1886\ntopic a out 1";
+    let websockets = "protocol websockets";
+    for (of_first_port, of_far, fails) in [("", websockets, false), (websockets, "", true)] {
+        let of_hub = format!("{of_first_port}\nlistener 1886");
+        let said = of_three(bridges, &of_hub, of_far, &["check"]);
+        assert_says(&said, &["never connects to one of its addresses", "[two-ways]"], &[]);
+        assert_eq!(said.contains(FAILS), fails, "{said}");
+    }
+}
+
+#[test]
+fn each_cost_of_the_remaining_way_is_named() {
+    const MOVES: &str = "only over a bridge that may move to another address";
+    for (option, costs) in [
+        (
+            "bridge_max_packet_size 500",
+            format!("only over a way with a lower size limit, and {MOVES}"),
+        ),
+        ("start_type lazy", format!("{MOVES}, and only over a lazy bridge")),
+        ("bridge_outgoing_retain false", format!("{MOVES}, and without the retain flag")),
+        ("cleansession true", format!("{MOVES}, and only over a bridge that does not queue it")),
+    ] {
+        let bridges = format!(
+            "\ntopic a out 1\nconnection two\naddress hub:1884 far:1885\ntopic a out 1\n{option}"
+        );
+        let said = of_three(&bridges, "", "", &["check"]);
+        assert_says(&said, &[&format!("begins in line 4; then `a` reaches `hub` {costs}\n")], &[]);
     }
 }
 

@@ -390,6 +390,14 @@ impl<'a> Link<'a> {
         self.conf.site()?.leads.get(address)?.broker()
     }
 
+    /// The addresses that lead to `remote_node`; without one, those that lead out of the system.
+    pub(super) fn addresses_of_remote_node(&self) -> impl Iterator<Item = &'a Address> {
+        self.addresses().filter(|address| {
+            !self.has_second_address()
+                || self.broker_at(address).map(|(node, _)| node) == self.remote_node
+        })
+    }
+
     /// This link once for each broker to which its addresses lead.
     pub(super) fn at_each_address(&self) -> impl Iterator<Item = Self> + use<'a> {
         let link = *self;

@@ -11,6 +11,7 @@ mod mistake;
 mod rules;
 
 use self::access::{no_publisher, open_listener};
+pub(super) use self::connections::unreachable::is_unreachable;
 use self::connections::{
     cluster, no_listener, one_way_peer, refused, same_client_id, service, unreachable,
 };

@@ -1,10 +1,11 @@
 //! The system before any fix, with which each changed copy of it is compared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::preview::Counts;
 use super::{Change, Changed, Fix};
+use crate::lint::checks::is_unreachable;
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
 use crate::lint::{Found, find_all};
@@ -17,6 +18,9 @@ pub(in crate::lint) struct Baseline<'a> {
     pub system: &'a System,
     pub links: Vec<Link<'a>>,
     pub walks: Arc<Walks>,
+    /// The links that their remote broker refuses, or that cannot reach it. The simulation may let
+    /// them connect nevertheless.
+    pub failing_links: BTreeSet<usize>,
     pub has_loop: bool,
     pub counts: Counts,
     /// The ids of the findings that are not losses, by their files and lines.
@@ -43,7 +47,13 @@ impl<'a> Baseline<'a> {
         }
         let has_loop = walks.all.iter().any(|walk| !walk.loops.is_empty());
         let counts = Counts::of_found(found);
-        Self { system, links: system.links().collect(), walks, has_loop, counts, mistakes }
+        let links: Vec<_> = system.links().collect();
+        let failing_links = links
+            .iter()
+            .filter(|link| walks.refused.contains_key(&link.number) || is_unreachable(system, link))
+            .map(|link| link.number)
+            .collect();
+        Self { system, links, walks, failing_links, has_loop, counts, mistakes }
     }
 
     /// Simulates the changes. Returns their fix, the changed system, and its walks.

@@ -24,9 +24,11 @@ pub(super) mod proposals;
 mod route_cost;
 pub mod safety;
 pub(super) mod side_effects;
+mod size_limits;
 pub(super) mod verify;
+mod worse_way;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 pub(super) use self::change::USUAL_QUEUE;
@@ -49,7 +51,7 @@ pub struct Fix {
     pub edits: Vec<Edit>,
     /// The change that each edit makes.
     changes: Vec<Change>,
-    cost: Option<Cost>,
+    costs: BTreeSet<Cost>,
     /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
@@ -109,7 +111,7 @@ enum Cost {
     WorseWay {
         topic: Topic,
         to: String,
-        how: &'static str,
+        how: String,
     },
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
@@ -217,7 +219,7 @@ impl Fix {
         }
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
-        let cost = changes.iter().filter_map(|change| change.cost(system, links)).max();
+        let costs = changes.iter().filter_map(|change| change.cost(system, links)).collect();
         let new_session = old_session::advice(system, links, changes);
         let needs_mqtt_5 = changes.iter().any(
             |change| matches!(change, Change::Bridge(link, _) if system.needs_mqtt_5(&links[*link])),
@@ -231,7 +233,7 @@ impl Fix {
         let fix = Self {
             edits,
             changes,
-            cost,
+            costs,
             bad_location,
             new_session,
             needs_mqtt_5,
@@ -286,7 +288,7 @@ impl Fix {
 
     /// Of two fixes, the one with the lower rank is better.
     pub(super) fn rank(&self) -> u8 {
-        match self.cost {
+        match self.costs.last() {
             None
             | Some(
                 Cost::Memory
@@ -314,12 +316,15 @@ impl Fix {
 
     /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
     pub(super) fn lowers_qos(&self) -> bool {
-        self.cost == Some(Cost::Duplicates)
+        self.costs.last() == Some(&Cost::Duplicates)
     }
 
     /// Whether it also avoids the loss of QoS 2 messages after a cut.
     pub(super) fn cures_burst(&self) -> bool {
-        matches!(self.cost, Some(Cost::NoInflightLimit | Cost::Qos2WithoutState | Cost::Duplicates))
+        matches!(
+            self.costs.last(),
+            Some(Cost::NoInflightLimit | Cost::Qos2WithoutState | Cost::Duplicates)
+        )
     }
 
     /// What to do, for a reader who looks at the file `here`.
@@ -339,7 +344,7 @@ impl Fix {
             let rest = if *proof == Proof::NotEnough { "; that alone is not enough" } else { "" };
             return format!("{words}{rest}{}", self.new_findings(proof).words("with that change,"));
         }
-        let cost = self.cost.as_ref().map(|cost| format!("; {cost}")).unwrap_or_default();
+        let costs: Vec<_> = self.costs.iter().rev().map(|cost| format!("; {cost}")).collect();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
         let version = if needs_2_1 && self.needs_mqtt_5 {
             "; this needs mosquitto 2.1"
@@ -368,7 +373,7 @@ impl Fix {
         }
         let new = self.new_findings(proof).words("then");
         let session = self.new_session.unwrap_or_default();
-        format!("{words}{cost}{version}{location}{session}{new}")
+        format!("{words}{}{version}{location}{session}{new}", costs.concat())
     }
 
     fn names_store_file(&self) -> bool {

@@ -3,95 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_messaging::broker::settings::StartType;
-use twinboard_messaging::mqtt::{Direction, QoS, Topic};
+use twinboard_messaging::mqtt::{Direction, Topic};
 
 use super::baseline::Baseline;
 use super::onward::DIRECTIONS;
-use super::safety::Risk;
-use super::side_effects::{has_tight_queue, size_limit};
 use super::{Cost, Fix};
 use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::{Link, System};
 
 /// The broker where a message is published, its topic there, and another broker that it reaches.
-type Route<'a> = (usize, &'a Topic, usize);
+pub(super) type Route<'a> = (usize, &'a Topic, usize);
 /// The topics under which the message of each route arrives.
 type Topics<'a> = BTreeMap<Route<'a>, BTreeSet<&'a Topic>>;
 /// Whether a hop over a bridge has a quality that its message should keep.
-type Quality<'a> = dyn Fn(&Link<'_>, &Hop) -> bool + 'a;
+pub(super) type Quality<'a> = dyn Fn(&Link<'_>, &Hop) -> bool + 'a;
 
 impl Baseline<'_> {
-    /// The worst thing that happens to a message in the `fixed` system, whose walks are `after`.
-    pub(super) fn cost_in_routes(&self, fix: &Fix, fixed: &System, after: &Walks) -> Option<Cost> {
+    /// What happens to the messages in the `fixed` system, whose walks are `after`.
+    pub(super) fn costs_in_routes(&self, fix: &Fix, fixed: &System, after: &Walks) -> Vec<Cost> {
         let links: Vec<_> = fixed.links().collect();
-        self.lost_arrival(&reached(after, &links))
-            .or_else(|| self.lost_state(&links))
-            .or_else(|| self.lost_connections(after, &links))
-            .or_else(|| self.lost_second_address(after, &links))
-            .or_else(|| self.worse_way(fix, fixed, after, &links))
-    }
-
-    /// Finds a message that had a way with some quality, and now has none. The worst loss comes first.
-    fn worse_way(
-        &self,
-        fix: &Fix,
-        fixed: &System,
-        after: &Walks,
-        links: &[Link<'_>],
-    ) -> Option<Cost> {
-        let lost = |how, quality: &Quality<'_>| {
-            let before = routes_with(quality, &self.walks, &self.links);
-            let &(_, topic, to) = before.difference(&routes_with(quality, after, links)).next()?;
-            Some(Cost::WorseWay { topic: topic.clone(), to: self.walks.names[to].clone(), how })
-        };
-        let conf = |site: usize| fixed.nodes.get(site).map(|node| &node.conf);
-        let broken: BTreeSet<_> = self
-            .links
-            .iter()
-            .filter(|link| self.never_connects(link))
-            .map(|link| link.number)
-            .collect();
-        let connects: &Quality<'_> = &|link, _| !broken.contains(&link.number);
-        // A fix that raises the QoS names that limit itself.
-        let names_limit = fix.side_effects.iter().any(|risk| matches!(risk, Risk::SizeLimit(_)));
-        let cannot_block: &Quality<'_> = &|link, hop| {
-            names_limit
-                || hop.qos == QoS::AtMostOnce
-                || size_limit(fixed, link, hop.direction).is_none()
-        };
-        let lost_size = |limit| {
-            lost("only over a way with a lower size limit", &|link, hop| {
-                max_size(fixed, link, hop.direction).is_none_or(|size| size > limit)
-            })
-        };
-        let sizes = links.iter().flat_map(|link| DIRECTIONS.map(|it| max_size(fixed, link, it)));
-        let sizes: BTreeSet<_> = sizes.flatten().collect();
-        let has_one_address: &Quality<'_> = &|link, _| !link.has_second_address();
-        let is_eager: &Quality<'_> = &|link, _| link.settings.start != StartType::Lazy;
-        let retains: &Quality<'_> = &|link, hop| {
-            link.keeps_retain_flag(hop.direction)
-                && conf(hop.to).is_none_or(|conf| conf.settings.limits.retain_available)
-        };
-        let queues: &Quality<'_> =
-            &|link, hop| hop.qos > QoS::AtMostOnce && link.has_persistent_session(hop.direction);
-        let has_usual_queue: &Quality<'_> =
-            &|_, hop| conf(hop.from).is_none_or(|conf| !has_tight_queue(conf, true));
-        lost("only over a bridge that never connects", connects)
-            .or_else(|| lost("only over a bridge that a too large message blocks", cannot_block))
-            .or_else(|| lost("only while a bridge uses that address", has_one_address))
-            .or_else(|| sizes.into_iter().find_map(lost_size))
-            .or_else(|| lost("only over a lazy bridge", is_eager))
-            .or_else(|| lost("without the retain flag", retains))
-            .or_else(|| lost("only over a bridge that does not queue it", queues))
-            .or_else(|| lost("only over a broker with a short queue", has_usual_queue))
-            .or_else(|| lost("with a lower QoS", &|_, hop| hop.qos == QoS::ExactlyOnce))
-    }
-
-    /// Whether a bridge is reported as refused or unreachable. The simulation lets it connect nevertheless.
-    fn never_connects(&self, link: &Link<'_>) -> bool {
-        let (file, number) = link.at(link.lines.line_or_start("address"));
-        self.walks.refused.contains_key(&link.number)
-            || self.mistakes.get(&(file.to_owned(), number)) == Some(&"unreachable")
+        // A message that no longer arrives has lost the second address, too.
+        let lost_way = self
+            .lost_arrival(&reached(after, &links))
+            .or_else(|| self.lost_second_address(after, &links));
+        let lost = [lost_way, self.lost_state(&links), self.lost_connections(after, &links)];
+        lost.into_iter().flatten().chain(self.worse_ways(fix, fixed, after, &links)).collect()
     }
 
     /// Finds a remaining lazy bridge that no longer sends all the topics for which it connected.
@@ -160,7 +96,8 @@ fn reached<'a>(walks: &'a Walks, links: &[Link<'_>]) -> Topics<'a> {
     all
 }
 
-fn routes_with<'a>(
+/// The routes that have a way on which all hops have this quality.
+pub(super) fn routes_with<'a>(
     quality: &Quality<'_>,
     walks: &'a Walks,
     links: &[Link<'_>],
@@ -177,7 +114,7 @@ fn arrivals_with<'a>(
     let arrivals = walks.arrivals().filter(move |(walk, last)| {
         let mut way = std::iter::successors(Some(*last), |hop| walk.before(hop));
         walk.site != last.to
-            && way.all(|hop| ever_connects(&links[hop.link]) && quality(&links[hop.link], hop))
+            && way.all(|hop| tries_to_connect(&links[hop.link]) && quality(&links[hop.link], hop))
     });
     arrivals.map(|(walk, last)| ((walk.site, &walk.topic, last.to), &last.topic))
 }
@@ -189,22 +126,7 @@ fn carried_by<'a>(link: &Link<'_>, direction: Direction, walks: &'a Walks) -> BT
     sent.map(|(walk, _)| &walk.topic).collect()
 }
 
-/// The lowest size limit that the files set for the messages of a bridge in one direction.
-fn max_size(system: &System, link: &Link<'_>, direction: Direction) -> Option<usize> {
-    let of_bridge = link.settings.max_packet_size.filter(|_| direction == Direction::Out);
-    let receiver = link.sender(direction.opposite()).map(|node| &system.nodes[node].conf);
-    let of_receiver = receiver.into_iter().flat_map(|conf| {
-        let limits = &conf.settings.limits;
-        let has_packet_limit = conf.lines.options.contains_key("max_packet_size");
-        has_packet_limit
-            .then_some(limits.max_packet_size)
-            .into_iter()
-            .chain([limits.message_size_limit])
-    });
-    of_receiver.chain(of_bridge).filter(|size| *size > 0).min()
-}
-
 /// A lazy bridge connects only when messages wait to go out. The simulated one connects at once.
-fn ever_connects(link: &Link<'_>) -> bool {
+fn tries_to_connect(link: &Link<'_>) -> bool {
     link.settings.start != StartType::Lazy || link.rules_for(Direction::Out).next().is_some()
 }

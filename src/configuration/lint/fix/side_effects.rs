@@ -1,12 +1,12 @@
 //! Finds the harm that a fix can do to the real system, and that no finding would show afterwards.
 //! `check --fix` does not apply such a fix, and all advice names the harm.
 
-use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS};
 
 use super::change::USUAL_QUEUE;
 use super::onward::{DIRECTIONS, Leg};
 use super::safety::Risk;
+use super::size_limits::SizeLimits;
 use super::{BridgeOption, BrokerOption, Change, Fix};
 use crate::conf::mosquitto::Config;
 use crate::experiment::Retained;
@@ -18,15 +18,11 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
         let risks = match *change {
             Change::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
-                vec![
-                    of_higher_qos(system, links, &links[link], Some(old), new),
-                    of_new_rule(system, links, &links[link], Some(old), new),
-                ]
+                NewRule { link: &links[link], old: Some(old), new }.risks(system, links)
             }
-            Change::AddRule(link, ref new) => vec![
-                of_higher_qos(system, links, &links[link], None, new),
-                of_new_rule(system, links, &links[link], None, new),
-            ],
+            Change::AddRule(link, ref new) => {
+                NewRule { link: &links[link], old: None, new }.risks(system, links)
+            }
             Change::Broker(node, BrokerOption::Persistence | BrokerOption::Location(_)) => vec![
                 of_stale_retained(system, links, node),
                 of_shared_subscription(&system.nodes[node], fix),
@@ -49,77 +45,83 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
     all
 }
 
-/// Finds a bridge whose remote broker refuses a QoS that the `old` rule did not have.
-fn of_higher_qos(
-    system: &System,
-    links: &[Link<'_>],
-    link: &Link<'_>,
-    old: Option<&BridgeRule>,
-    new: &BridgeRule,
-) -> Option<Risk> {
-    for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
-        let refusal = |link: &Link<'_>, direction| {
-            let is_refused = direction == Direction::Out && system.refuses_qos(link, qos);
-            is_refused.then(|| Risk::RefusedQos(link.settings.name.clone()))
-        };
-        for direction in DIRECTIONS {
-            let has_qos = |rule: &BridgeRule| rule.goes(direction) && rule.qos() >= qos;
-            let leg = Leg { link: *link, rule: new, direction };
-            if has_qos(new)
-                && !old.is_some_and(has_qos)
-                && let Some(risk) = leg.find_risk(links, |leg| leg.rule.qos() >= qos, refusal)
-            {
-                return Some(risk);
-            }
-        }
-    }
-    None
+/// A rule that a fix gives a bridge, and the one that it replaces.
+#[derive(Clone, Copy)]
+struct NewRule<'a> {
+    link: &'a Link<'a>,
+    old: Option<&'a BridgeRule>,
+    new: &'a BridgeRule,
 }
 
-/// What stands against a rule that sends with QoS 1 or 2 where the `old` one did not.
-fn of_new_rule(
-    system: &System,
-    links: &[Link<'_>],
-    link: &Link<'_>,
-    old: Option<&BridgeRule>,
-    new: &BridgeRule,
-) -> Option<Risk> {
-    let resends =
-        |rule: &BridgeRule, direction| rule.goes(direction) && rule.qos() > QoS::AtMostOnce;
-    let directions: Vec<_> = DIRECTIONS
-        .into_iter()
-        .filter(|direction| {
-            resends(new, *direction) && !old.is_some_and(|old| resends(old, *direction))
-        })
-        .collect();
-    if directions.is_empty() {
-        return None;
+impl NewRule<'_> {
+    fn risks(self, system: &System, links: &[Link<'_>]) -> Vec<Option<Risk>> {
+        vec![self.refused_qos(system, links), self.limit_of_queued_messages(system, links)]
     }
-    // Messages that had no rule lose nothing to a tight queue.
-    let had_qos_0 = old.is_some_and(|old| old.qos() == QoS::AtMostOnce);
-    let tight_queue = |link: &Link<'_>| {
-        let node = link.brokers().find(|node| {
-            let sends = directions.iter().any(|direction| link.sender(*direction) == Some(*node));
-            had_qos_0 && has_tight_queue(&system.nodes[*node].conf, sends)
-        })?;
-        Some(Risk::TightQueue(system.nodes[node].name.clone()))
-    };
-    let blocking_limit = |link: &Link<'_>, direction| {
-        size_limit(system, link, direction).or_else(|| own_size_limit(link, direction))
-    };
-    let limit_on_the_way = |&direction: &Direction| {
-        let leg = Leg { link: *link, rule: new, direction };
-        leg.find_risk(links, |leg| leg.rule.qos() > QoS::AtMostOnce, blocking_limit)
-    };
-    let does_harm = |link: &Link<'_>| {
-        directions.contains(&Direction::Out) && system.refuses_qos(link, new.qos())
-            || tight_queue(link).is_some()
-            || directions.iter().any(|direction| blocking_limit(link, *direction).is_some())
-    };
-    link.at_each_address()
-        .find_map(|link| tight_queue(&link))
-        .or_else(|| directions.iter().find_map(limit_on_the_way))
-        .or_else(|| of_possible_remote(system, link, does_harm))
+
+    /// Finds a bridge whose remote broker refuses a QoS that the old rule did not have.
+    fn refused_qos(self, system: &System, links: &[Link<'_>]) -> Option<Risk> {
+        let Self { link, old, new } = self;
+        for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
+            let refusal = |link: &Link<'_>, direction| {
+                let is_refused = direction == Direction::Out && system.refuses_qos(link, qos);
+                is_refused.then(|| Risk::RefusedQos(link.settings.name.clone()))
+            };
+            for direction in DIRECTIONS {
+                let has_qos = |rule: &BridgeRule| rule.goes(direction) && rule.qos() >= qos;
+                let leg = Leg { link: *link, rule: new, direction };
+                if has_qos(new)
+                    && !old.is_some_and(has_qos)
+                    && let Some(risk) = leg.find_risk(links, |leg| leg.rule.qos() >= qos, refusal)
+                {
+                    return Some(risk);
+                }
+            }
+        }
+        None
+    }
+
+    /// Finds a limit that the messages meet because they have QoS 1 or 2, as they had not before.
+    fn limit_of_queued_messages(self, system: &System, links: &[Link<'_>]) -> Option<Risk> {
+        let Self { link, old, new } = self;
+        let resends =
+            |rule: &BridgeRule, direction| rule.goes(direction) && rule.qos() > QoS::AtMostOnce;
+        let directions: Vec<_> = DIRECTIONS
+            .into_iter()
+            .filter(|direction| {
+                resends(new, *direction) && !old.is_some_and(|old| resends(old, *direction))
+            })
+            .collect();
+        if directions.is_empty() {
+            return None;
+        }
+        // Messages that had no rule lose nothing to a tight queue.
+        let had_qos_0 = old.is_some_and(|old| old.qos() == QoS::AtMostOnce);
+        let tight_queue = |link: &Link<'_>| {
+            let node = link.brokers().find(|node| {
+                let sends =
+                    directions.iter().any(|direction| link.sender(*direction) == Some(*node));
+                had_qos_0 && has_tight_queue(&system.nodes[*node].conf, sends)
+            })?;
+            Some(Risk::TightQueue(system.nodes[node].name.clone()))
+        };
+        let blocking_limit = |link: &Link<'_>, direction| {
+            let limits = SizeLimits::of(system, link, direction);
+            limits.risk_at_receiver().or_else(|| limits.risk_at_bridge())
+        };
+        let limit_on_the_way = |&direction: &Direction| {
+            let leg = Leg { link: *link, rule: new, direction };
+            leg.find_risk(links, |leg| leg.rule.qos() > QoS::AtMostOnce, blocking_limit)
+        };
+        let does_harm = |link: &Link<'_>| {
+            directions.contains(&Direction::Out) && system.refuses_qos(link, new.qos())
+                || tight_queue(link).is_some()
+                || directions.iter().any(|direction| blocking_limit(link, *direction).is_some())
+        };
+        link.at_each_address()
+            .find_map(|link| tight_queue(&link))
+            .or_else(|| directions.iter().find_map(limit_on_the_way))
+            .or_else(|| of_possible_remote(system, link, does_harm))
+    }
 }
 
 /// What stands against a bridge that begins to keep the retain flag in this direction.
@@ -165,24 +167,6 @@ pub(super) fn has_tight_queue(Config { settings, lines, .. }: &Config, sends: bo
         || loses_places
 }
 
-/// The risk of a size limit at the receiving broker, which ends the connection over a message
-/// that is too large. With QoS 1, that message then blocks all others.
-pub(super) fn size_limit(system: &System, link: &Link<'_>, direction: Direction) -> Option<Risk> {
-    let node = if direction == Direction::Out { link.remote_node? } else { link.local_node };
-    let Node { name, conf, .. } = &system.nodes[node];
-    let has_limit = conf.lines.options.contains_key("max_packet_size")
-        || conf.settings.limits.message_size_limit > 0 && link.settings.level == ProtocolLevel::V5;
-    if has_limit { Some(Risk::SizeLimit(name.clone())) } else { None }
-}
-
-/// In mosquitto, each message that is too large to be sent keeps one of the places in flight.
-fn own_size_limit(link: &Link<'_>, direction: Direction) -> Option<Risk> {
-    let has_limit = direction == Direction::Out
-        && link.settings.max_packet_size.is_some()
-        && link.conf.settings.limits.like_mosquitto;
-    has_limit.then(|| Risk::BridgeSizeLimit(link.settings.name.clone()))
-}
-
 /// Finds a bridge that would spread the saved retained messages. Without persistence, the
 /// broker starts empty, and gets the newest ones back over that bridge.
 pub(in crate::lint) fn of_stale_retained(
@@ -207,9 +191,11 @@ fn of_blocked_bridge(system: &System, links: &[Link<'_>], node: usize) -> Option
             {
                 continue;
             }
-            let can_block = |link: &Link<'_>| size_limit(system, link, direction).is_some();
-            let risk = size_limit(system, link, direction)
-                .or_else(|| of_possible_remote(system, link, can_block));
+            let blocking_limit =
+                |link: &Link<'_>| SizeLimits::of(system, link, direction).risk_at_receiver();
+            let risk = blocking_limit(link).or_else(|| {
+                of_possible_remote(system, link, |link| blocking_limit(link).is_some())
+            });
             if risk.is_some() {
                 return risk;
             }

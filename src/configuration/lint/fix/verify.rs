@@ -185,7 +185,8 @@ impl Baseline<'_> {
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let cost = fix.cost.clone().max(self.cost_in_routes(&fix, &fixed, &after));
-        Some(Fix { cost, new_findings, is_only_advice, ..fix })
+        let mut costs = fix.costs.clone();
+        costs.extend(self.costs_in_routes(&fix, &fixed, &after));
+        Some(Fix { costs, new_findings, is_only_advice, ..fix })
     }
 }

@@ -57,6 +57,13 @@ fn find(system: &System, found: &mut Findings) {
     }
 }
 
+/// Whether a bridge fails at each of its addresses of the broker to which the simulation connects it.
+pub(in crate::lint) fn is_unreachable(system: &System, link: &Link<'_>) -> bool {
+    let mut addresses = link.addresses_of_remote_node().peekable();
+    addresses.peek().is_some()
+        && addresses.all(|address| address_problem(system, link, address).is_some())
+}
+
 /// Only Twinboard's broker has `protocol text`, and its clients cannot send a password.
 fn check_text_listeners(conf: &Config, found: &mut Findings) {
     for port in conf.reach().iter().filter(|port| port.is_text) {
