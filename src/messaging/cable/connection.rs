@@ -2,7 +2,7 @@
 //! protocol level, the client id and the topics. Faults and the trace refer to packets by client
 //! and topic, although a PUBREC, for example, contains neither.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -26,6 +26,11 @@ struct DirectionState {
     aliases: BTreeMap<u16, Topic>,
     /// The topics of the sender's unacknowledged messages, by packet id.
     topics: BTreeMap<PacketId, Topic>,
+    /// Those of these messages whose PUBREL was sent.
+    released: BTreeSet<PacketId>,
+    /// The topics of released messages whose packet id a new one has taken before their PUBCOMP.
+    /// MQTT forbids that, but rumqttd does it.
+    displaced: BTreeMap<PacketId, Topic>,
 }
 
 /// A decoded packet and its topic.
@@ -65,15 +70,16 @@ impl ConnectionTracker {
             Ok(Packet::Publish(publish)) => {
                 self.directions[direction as usize].record_publish(publish)
             }
-            Ok(Packet::PubAck(ack) | Packet::PubComp(ack)) => {
+            Ok(Packet::PubAck(ack)) => {
                 self.directions[direction.opposite() as usize].topics.remove(&ack.id)
+            }
+            Ok(Packet::PubComp(ack)) => {
+                self.directions[direction.opposite() as usize].record_pubcomp(ack.id)
             }
             Ok(Packet::PubRec(ack)) => {
                 self.directions[direction.opposite() as usize].topics.get(&ack.id).cloned()
             }
-            Ok(Packet::PubRel(ack)) => {
-                self.directions[direction as usize].topics.get(&ack.id).cloned()
-            }
+            Ok(Packet::PubRel(ack)) => self.directions[direction as usize].record_pubrel(ack.id),
             _ => None,
         };
         // A broker may assign the client id. [MQTT 5.0, section 3.2.2.3.7]
@@ -97,10 +103,27 @@ impl DirectionState {
         if let Some(alias) = alias {
             self.aliases.insert(alias, topic.clone());
         }
-        if let Some(id) = publish.packet_id {
-            self.topics.insert(id, topic.clone());
+        if let Some(id) = publish.packet_id
+            && let Some(old) = self.topics.insert(id, topic.clone())
+            && !publish.dup
+            && self.released.remove(&id)
+        {
+            self.displaced.insert(id, old);
         }
         Some(topic)
+    }
+
+    fn record_pubrel(&mut self, id: PacketId) -> Option<Topic> {
+        let topic = self.topics.get(&id)?.clone();
+        self.released.insert(id);
+        Some(topic)
+    }
+
+    fn record_pubcomp(&mut self, id: PacketId) -> Option<Topic> {
+        self.displaced.remove(&id).or_else(|| {
+            self.released.remove(&id);
+            self.topics.remove(&id)
+        })
     }
 }
 
@@ -158,5 +181,24 @@ mod tests {
         check(Direction::In, complete(1), Some("a"));
         check(Direction::In, complete(1), None);
         assert_eq!(tracker.client(), Some(&ClientId::new("me")));
+    }
+
+    #[test]
+    fn a_packet_id_that_is_reused_before_pubcomp_keeps_both_topics() {
+        let mut tracker = ConnectionTracker::default();
+        let id = PacketId::MIN;
+        for (direction, packet, topic) in [
+            (Direction::Out, publish("old", 1, None), "old"),
+            (Direction::In, Packet::PubRec(id.into()), "old"),
+            (Direction::Out, Packet::PubRel(id.into()), "old"),
+            (Direction::Out, publish("new", 1, None), "new"),
+            (Direction::In, Packet::PubComp(id.into()), "old"),
+            (Direction::In, Packet::PubRec(id.into()), "new"),
+            (Direction::Out, Packet::PubRel(id.into()), "new"),
+            (Direction::In, Packet::PubComp(id.into()), "new"),
+        ] {
+            let decoded = tracker.decode(direction, &bytes(&packet, ProtocolLevel::V311));
+            assert_eq!(decoded.topic.as_ref().map(Topic::as_str), Some(topic), "{packet:?}");
+        }
     }
 }
