@@ -5,7 +5,7 @@ use serde::Serialize;
 use twinboard_configuration::conf::scenario::BreachKind::{Claims, Conduct, Disagree, Loop, Shows};
 use twinboard_messaging::text::{table, visible};
 
-use super::{VerdictReport, counts_text, ladder};
+use super::{Total, VerdictReport, counts_text, ladder};
 use crate::verdict::{Counts, Ruling};
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -47,18 +47,16 @@ impl Outcome {
     pub fn summary(&self) -> String {
         let Self::Ran { verdict, stuck } = self else { return "cannot".to_owned() };
         let Counts { lost, doubled, reordered, forgot, dropped, .. } = verdict.counts;
-        let count =
-            |kind| verdict.breaches.iter().filter(|breach| breach.kind == kind).count() as u64;
         let counts = counts_text(&[
-            (lost, "lost"),
-            (doubled, "doubled"),
-            (reordered, "reordered"),
-            (forgot, "forgot"),
-            (count(Disagree), "disagree"),
-            (count(Loop), "loop"),
-            (count(Shows) + count(Claims), "wrong state"),
-            (count(Conduct), "against MQTT"),
-            (dropped, "refused"),
+            (Total::exact(lost), "lost"),
+            (Total::exact(doubled), "doubled"),
+            (Total::exact(reordered), "reordered"),
+            (Total::exact(forgot), "forgot"),
+            (verdict.listed(&[Disagree]), "disagree"),
+            (verdict.listed(&[Loop]), "loop"),
+            (verdict.listed(&[Shows, Claims]), "wrong state"),
+            (verdict.listed(&[Conduct]), "against MQTT"),
+            (Total::exact(dropped), "refused"),
         ]);
         match (counts.is_empty(), stuck) {
             (false, _) => counts,

@@ -223,9 +223,26 @@ pub fn json(report: &impl Serialize) -> String {
 }
 
 /// The numbers that are not 0: `2 lost, 1 doubled`.
-fn counts_text(counts: &[(u64, &str)]) -> String {
-    let counts = counts.iter().filter(|(count, _)| *count > 0);
-    counts.map(|(count, word)| format!("{count} {word}")).collect::<Vec<_>>().join(", ")
+fn counts_text(counts: &[(Total, &str)]) -> String {
+    let counts = counts.iter().filter(|(total, _)| total.count > 0);
+    let clauses = counts.map(|(Total { count, may_be_higher }, word)| {
+        format!("{}{count} {word}", if *may_be_higher { "at least " } else { "" })
+    });
+    clauses.collect::<Vec<_>>().join(", ")
+}
+
+/// How often something has happened.
+#[derive(Debug, Clone, Copy, Default)]
+struct Total {
+    count: u64,
+    /// Whether the count is the length of a list that has reached its limit.
+    may_be_higher: bool,
+}
+
+impl Total {
+    fn exact(count: u64) -> Self {
+        Self { count, may_be_higher: false }
+    }
 }
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use twinboard_configuration::compat::markers::{cause_in, is_hop_note};
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::{counted, visible};
 
-use super::{ExpectationReport, counts_text, ladder};
+use super::{ExpectationReport, Total, counts_text, ladder};
 use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
-use crate::verdict::{Counts, Ruling, Verdict};
+use crate::verdict::{Counts, MAX_PER_KIND, Ruling, Verdict};
 
 /// A verdict with a ladder for each breach.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -174,25 +174,36 @@ impl VerdictReport {
             .chain(account.uncounted_text().map(|text| format!("for subscribers, {text}")))
     }
 
+    /// The number of the described breaches of these kinds.
+    pub(super) fn listed(&self, kinds: &[BreachKind]) -> Total {
+        let mut total = Total::default();
+        for kind in kinds {
+            let count = self.breaches.iter().filter(|breach| breach.kind == *kind).count();
+            total.count += count as u64;
+            total.may_be_higher |= count >= MAX_PER_KIND;
+        }
+        total
+    }
+
     /// The breaches, counted by kind: `2 deliveries lost, 1 session lost`. Losses and duplicates
     /// have no number if the account counts them, because this one is a sum over all receivers.
     pub(super) fn summary(&self, account: &Account) -> String {
         let Counts { lost, doubled, reordered, forgot, looped, .. } = self.counts;
         // Some breaches are found at the end, and are in no count of messages.
         let of_kind = |kind, counted: u64, [singular, plural]: [&'static str; 2]| {
-            let listed = self.breaches.iter().filter(|breach| breach.kind == kind).count();
-            let count = counted.max(u64::try_from(listed).unwrap_or(u64::MAX));
-            (count, if count == 1 { singular } else { plural })
+            let listed = self.listed(&[kind]);
+            let total = if listed.count > counted { listed } else { Total::exact(counted) };
+            (total, if total.count == 1 { singular } else { plural })
         };
         let mut lost = of_kind(BreachKind::Lost, lost, ["delivery lost", "deliveries lost"]);
         let mut doubled =
             of_kind(BreachKind::Doubled, doubled, ["delivery duplicated", "deliveries duplicated"]);
         let mut clauses = Vec::new();
-        for ((count, _), words) in [
+        for ((total, _), words) in [
             (&mut lost, "a broker lost what it had accepted"),
             (&mut doubled, "a duplicate violates the QoS"),
         ] {
-            if account.covers_all_hops() && std::mem::take(count) > 0 {
+            if account.covers_all_hops() && std::mem::take(total).count > 0 {
                 clauses.push(words.to_owned());
             }
         }
@@ -219,7 +230,7 @@ impl VerdictReport {
             of_kind(BreachKind::Claims, 0, ["wrong count shown", "wrong counts shown"]),
             of_kind(BreachKind::Conduct, 0, ["packet violates MQTT", "packets violate MQTT"]),
         ];
-        if counts.iter().any(|(count, _)| *count > 0) {
+        if counts.iter().any(|(total, _)| total.count > 0) {
             clauses.push(counts_text(&counts));
         }
         clauses.join(", ")
@@ -234,6 +245,21 @@ pub(super) fn as_expected(expected: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::verdict::Breach;
+
+    #[test]
+    fn the_length_of_a_full_list_is_not_given_as_the_total() {
+        for (kind, listed, lost, summary) in [
+            (BreachKind::Conduct, 4, 0, "4 packets violate MQTT"),
+            (BreachKind::Conduct, 5, 0, "at least 5 packets violate MQTT"),
+            (BreachKind::Disagree, 5, 0, "at least 5 retained messages differ"),
+            (BreachKind::Lost, 5, 5, "5 deliveries lost"),
+        ] {
+            let breaches = vec![Breach::without_entries(kind, "what".to_owned()); listed];
+            let counts = Counts { lost, ..Counts::default() };
+            let report = VerdictReport::from(&Verdict { counts, breaches, ..Verdict::default() });
+            assert_eq!(report.summary(&Account::default()), summary);
+        }
+    }
 
     #[test]
     fn the_summary_names_each_kind_of_breach_even_without_a_count() {

@@ -177,6 +177,8 @@ pub(super) struct Causes {
     store_failures: BTreeMap<Endpoint, String>,
     /// The program that has first ignored a message of each client.
     first_to_ignore: BTreeMap<SessionKey, NodeName>,
+    /// The causes that were counted in a list that had reached its limit.
+    undercounted: Vec<Cause>,
 }
 
 /// How often a cause has happened to a session.
@@ -218,6 +220,11 @@ impl Causes {
         }
         found[index].count += 1;
         found[index].is_outdated = false;
+    }
+
+    /// Notes that a cause may have happened more often than it was added.
+    pub(super) fn note_undercounted(&mut self, cause: Cause) {
+        self.undercounted.push(cause);
     }
 
     /// Notes that a program has ignored a client's message. The text names one program, so the
@@ -361,7 +368,8 @@ impl Causes {
                 if count < cause.min_count() {
                     continue;
                 }
-                let what = if count == 1 { what } else { format!("{count} times: {what}") };
+                let bound = if self.undercounted.contains(&cause) { "at least " } else { "" };
+                let what = if count == 1 { what } else { format!("{bound}{count} times: {what}") };
                 let session = session.clone();
                 diagnoses.push(Diagnosis { cause, session, what, fix: cause.fix(), is_outdated });
             }

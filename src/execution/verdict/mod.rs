@@ -57,8 +57,8 @@ use crate::trace::Endpoint;
 /// as lost.
 pub const LOST_AFTER: Duration = Duration::from_secs(2);
 
-/// The number of breaches of one kind that are described. The others are only counted.
-const MAX_PER_KIND: usize = 5;
+/// The number of breaches of one kind that are described. [`Counts`] has all, for some kinds.
+pub(crate) const MAX_PER_KIND: usize = 5;
 
 #[derive(Debug, Clone, Default)]
 pub struct Verdict {

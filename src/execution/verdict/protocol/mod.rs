@@ -205,6 +205,11 @@ impl ProtocolChecker {
         &self.violations
     }
 
+    /// Whether [`Self::violations`] has reached its limit.
+    pub(super) fn may_have_more_violations(&self) -> bool {
+        self.violations.len() >= MAX_VIOLATIONS
+    }
+
     /// The messages whose handshake is not finished, by their cables.
     pub fn unfinished(&self) -> BTreeMap<CableName, Vec<UnfinishedMessage>> {
         let mut by_cable: BTreeMap<_, Vec<_>> = BTreeMap::new();

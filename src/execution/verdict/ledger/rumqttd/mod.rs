@@ -248,6 +248,13 @@ impl Ledger {
                 add(&wrong.session.broker, RumqttdLimit::FirstQos, what);
             }
         }
+        if self.protocol.may_have_more_violations() {
+            causes.note_undercounted(Cause::Rumqttd(RumqttdLimit::PacketId));
+            causes.note_undercounted(Cause::Rumqttd(RumqttdLimit::DupFlag));
+        }
+        if self.anomalies.wrong_deliveries.is_full() {
+            causes.note_undercounted(Cause::Rumqttd(RumqttdLimit::FirstQos));
+        }
     }
 }
 

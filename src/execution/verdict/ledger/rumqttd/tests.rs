@@ -47,6 +47,24 @@ fn a_packet_id_that_is_reused_before_pubcomp_carries_the_next_message() {
 }
 
 #[test]
+fn a_cause_says_when_not_all_its_violations_were_counted() {
+    for (reuses, words) in [(3, "3 times"), (60, "at least 50 times")] {
+        let (mut trace, subscriber, publisher) = rumqttd_trace().with_clients();
+        for number in 1..=reuses {
+            let [old, new] = ["old", "new"].map(|age| format!("{age} {number}"));
+            trace.publish(publisher, 1, &old);
+            trace.publish(publisher, 1, &new);
+            trace.broker_sends(subscriber, &qos2_publish(number, &old));
+            trace.client_sends(subscriber, &Packet::PubRec(id(number).into()));
+            trace.broker_sends(subscriber, &Packet::PubRel(id(number).into()));
+            trace.broker_sends(subscriber, &qos2_publish(number, &new));
+        }
+        let what = &trace.ledger.diagnoses()[0].what;
+        assert!(what.starts_with(words), "{what}");
+    }
+}
+
+#[test]
 fn a_reused_packet_id_hides_no_loss_and_no_duplicate() {
     for (count, kind) in [(3, BreachKind::Lost), (1, BreachKind::Doubled)] {
         let (mut trace, subscriber) = with_first_released(&vec!["a"; count]);
