@@ -665,7 +665,7 @@ fn each_cost_of_the_remaining_way_is_named() {
     for (option, costs) in [
         (
             "bridge_max_packet_size 500",
-            format!("only over a way with a lower size limit, and {MOVES}"),
+            format!("only over a bridge that a size limit can block, and {MOVES}"),
         ),
         ("start_type lazy", format!("{MOVES}, and only over a lazy bridge")),
         ("bridge_outgoing_retain false", format!("{MOVES}, and without the retain flag")),
@@ -688,7 +688,7 @@ fn a_way_over_a_third_broker_is_left_with_what_that_broker_loses() {
     for (of_hub, of_far, cost) in [
         ("", "message_size_limit 500", SMALLER),
         ("message_size_limit 900", "message_size_limit 500", SMALLER),
-        ("", "bridge_max_packet_size 500", SMALLER),
+        ("", "bridge_max_packet_size 500", Some("only over a bridge that a size limit can block")),
         ("", "retain_available false", Some("without the retain flag")),
         ("", "max_queued_messages 5", Some("only over a broker with a short queue")),
         ("message_size_limit 500", "message_size_limit 900", None),
@@ -700,6 +700,48 @@ fn a_way_over_a_third_broker_is_left_with_what_that_broker_loses() {
         let cost = cost.map(|cost| format!("; then `a` reaches `hub` {cost}")).unwrap_or_default();
         assert_says(&said, &[&format!("{REMOVES_DIRECT}{cost}\n")], &[]);
     }
+}
+
+/// What mosquitto 2.0.21 and 2.1 deliver over each of these ways.
+#[test]
+fn a_way_over_a_third_broker_is_left_with_its_real_qos_and_queue() {
+    for (direct, on, cost) in [
+        ("1\ncleansession true", "0", "; then `a` reaches `hub` with QoS 0\n"),
+        ("1", "0", "`hub` only over a bridge that does not queue it, and with QoS 0\n"),
+        (
+            "1",
+            "0\nqueue_qos0_messages true",
+            "`hub` only over a broker with a short queue, and with QoS 0\n",
+        ),
+        ("1", "0\nstart_type lazy", "`hub` only over a lazy bridge, and with QoS 0\n"),
+        ("1", "1\nstart_type lazy\ncleansession true", "`hub` only until a lazy bridge is idle\n"),
+    ] {
+        let bridges =
+            format!("\ntopic a out {direct}\nconnection side\naddress far:1885\ntopic a out 1");
+        let of_far = format!("connection on\naddress hub:1884\ntopic # out {on}");
+        assert_says(&of_three(&bridges, "", &of_far, &["check"]), &[cost], &[]);
+    }
+}
+
+#[test]
+fn a_cost_for_several_brokers_is_called_an_example() {
+    let of_hub = "message_size_limit 50\nconnection on\naddress far:1885\ntopic a both 2";
+    let of_far = "connection home\naddress edge:1883\ntopic a both 1";
+    // Any removal in this ring leaves two brokers a worse way to each other.
+    let said = of_three("\ntopic a both 2", of_hub, of_far, &["check"]);
+    assert_says(&said, &["; then, for example, `a` reaches"], &[]);
+}
+
+#[test]
+fn a_lazy_bridge_does_not_connect_for_the_messages_that_come_in() {
+    const WAITS: &str =
+        "then `a` reaches `edge` only when a lazy bridge connects for other messages";
+    let lazy = "topic a both 1\nstart_type lazy";
+    let down = "connection down\naddress edge:1883\ntopic a both 1\nbridge_outgoing_retain false";
+    let advice = "begins in ./edge.conf:4; then `a` reaches `edge` without the retain flag\n";
+    assert_says(&of_edge_and_hub(lazy, down, &["check"]), &[advice], &[WAITS]);
+    let lazy = format!("{lazy}\ntopic b out 1");
+    assert_says(&of_edge_and_hub(&lazy, down, &["check"]), &[WAITS], &[]);
 }
 
 #[test]
@@ -788,7 +830,7 @@ fn a_lazy_bridge_keeps_the_rule_that_lets_it_connect() {
 
 #[test]
 fn the_way_that_no_large_message_blocks_is_not_removed_without_a_word() {
-    const HARM: &str = "only over a bridge that a too large message blocks";
+    const HARM: &str = "only over a bridge that a size limit can block";
     let down = "connection down\naddress edge:1883\ntopic a in 0";
     let ask = |limit| of_edge_and_hub("topic a out 1", &format!("{limit}\n{down}"), &["check"]);
     assert_says(&ask("max_packet_size 200"), &[HARM], &[]);

@@ -38,6 +38,7 @@ use twinboard_messaging::mqtt::Topic;
 
 use self::preview::NewFindings;
 use self::safety::Risk;
+use self::worse_way::Way;
 use super::system::{Link, System};
 use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;
@@ -108,14 +109,12 @@ enum Cost {
     /// A bridge keeps QoS 2, and no longer sends its state.
     Qos2WithoutState,
     /// A message still reaches a broker, but its best way there is gone.
-    WorseWay {
-        topic: Topic,
-        to: String,
-        how: String,
-    },
+    WorseWay(Way),
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
+    /// On its remaining way, a message may fail to arrive although nothing is broken.
+    UnreliableWay(Way),
     /// A lazy bridge loses some of the messages that make it connect.
     ConnectsLess(String),
     /// A topic no longer goes over this bridge, which has a second address.
@@ -165,7 +164,7 @@ impl fmt::Display for Cost {
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }
-            Self::WorseWay { topic, to, how } => write!(f, "then `{topic}` reaches `{to}` {how}"),
+            Self::WorseWay(way) | Self::UnreliableWay(way) => way.fmt(f),
             Self::ConnectsLess(bridge) => {
                 write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
             }
@@ -301,10 +300,11 @@ impl Fix {
                 | Cost::NoInflightLimit,
             ) => 0,
             Some(
-                Cost::Qos2WithoutState | Cost::WorseWay { .. } | Cost::Duplicates | Cost::NotQueued,
+                Cost::Qos2WithoutState | Cost::WorseWay(_) | Cost::Duplicates | Cost::NotQueued,
             ) => 1,
             Some(
-                Cost::ConnectsLess(_)
+                Cost::UnreliableWay(_)
+                | Cost::ConnectsLess(_)
                 | Cost::NoSecondAddress(..)
                 | Cost::StateStaysDown(_)
                 | Cost::NoBridgeState

@@ -104,10 +104,8 @@ impl NewRule<'_> {
             })?;
             Some(Risk::TightQueue(system.nodes[node].name.clone()))
         };
-        let blocking_limit = |link: &Link<'_>, direction| {
-            let limits = SizeLimits::of(system, link, direction);
-            limits.risk_at_receiver().or_else(|| limits.risk_at_bridge())
-        };
+        let blocking_limit =
+            |link: &Link<'_>, direction| SizeLimits::of(system, link, direction).risk();
         let limit_on_the_way = |&direction: &Direction| {
             let leg = Leg { link: *link, rule: new, direction };
             leg.find_risk(links, |leg| leg.rule.qos() > QoS::AtMostOnce, blocking_limit)

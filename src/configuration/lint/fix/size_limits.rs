@@ -41,6 +41,11 @@ impl<'a> SizeLimits<'a> {
         all.into_iter().flatten().filter(|size| *size > 0).min()
     }
 
+    /// The risk that too large messages with QoS 1 or 2 block the bridge.
+    pub(super) fn risk(&self) -> Option<Risk> {
+        self.risk_at_receiver().or_else(|| self.risk_at_bridge())
+    }
+
     /// The risk that the receiver ends the connection over a message that is too large. With
     /// QoS 1, that message then blocks all others.
     pub(super) fn risk_at_receiver(&self) -> Option<Risk> {
@@ -51,7 +56,7 @@ impl<'a> SizeLimits<'a> {
     }
 
     /// In mosquitto, each message that is too large to be sent keeps one of the places in flight.
-    pub(super) fn risk_at_bridge(&self) -> Option<Risk> {
+    fn risk_at_bridge(&self) -> Option<Risk> {
         let can_block = self.of_bridge.is_some() && self.link.conf.settings.limits.like_mosquitto;
         can_block.then(|| Risk::BridgeSizeLimit(self.link.settings.name.clone()))
     }
