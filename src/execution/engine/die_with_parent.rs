@@ -48,3 +48,16 @@ pub fn exec_program(program: &OsString, arguments: &[OsString]) -> io::Error {
 pub fn exec_program(_: &OsString, _: &[OsString]) -> io::Error {
     io::ErrorKind::Unsupported.into()
 }
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_is_told_its_parent() {
+        let command = command("twinboard".as_ref(), "broker".as_ref(), &[]);
+        let id = std::process::id().to_string();
+        let environment: Vec<_> = command.get_envs().collect();
+        assert_eq!(environment, [("TWINBOARD_PARENT".as_ref(), Some(id.as_ref()))]);
+    }
+}
