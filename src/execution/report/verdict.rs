@@ -85,8 +85,7 @@ impl VerdictReport {
         let counted = [(lost, Lost), (doubled, Doubled), (reordered, Reordered), (forgot, Forgot)];
         let mut clauses = Vec::new();
         for (count, kind) in counted {
-            let described = self.breaches.iter().filter(|breach| breach.kind == kind).count();
-            let more = count.saturating_sub(u64::try_from(described).unwrap_or(u64::MAX));
+            let more = count.saturating_sub(self.listed(&[kind]).count);
             if more > 0 {
                 clauses.push(format!("{more} more of the kind `{}`", kind.name()));
             }
