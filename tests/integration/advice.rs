@@ -518,7 +518,7 @@ fn qos_1_is_not_applied_where_an_unknown_address_may_be_a_broker_with_limits() {
 }
 
 /// The answer for an edge whose bridge leads to a hub.
-fn of_edge_and_hub(of_bridge: &str, of_hub: &str, arguments: &[&str]) -> String {
+pub fn of_edge_and_hub(of_bridge: &str, of_hub: &str, arguments: &[&str]) -> String {
     let edge = format!("{OPEN}persistence true\nconnection up\naddress hub:1884\n{of_bridge}\n");
     let hub = format!("listener 1884\nallow_anonymous true\npersistence true\n{of_hub}\n");
     answer(&[("edge.conf", &edge), ("hub.conf", &hub)], arguments)
@@ -547,7 +547,7 @@ fn qos_1_is_not_applied_to_a_bridge_that_its_own_size_limit_would_block() {
 }
 
 /// The answer for three brokers, of which the edge's bridge leads to the hub.
-fn of_three(of_bridge: &str, of_hub: &str, of_far: &str, arguments: &[&str]) -> String {
+pub fn of_three(of_bridge: &str, of_hub: &str, of_far: &str, arguments: &[&str]) -> String {
     let broker = |port| format!("listener {port}\nallow_anonymous true\npersistence true");
     let edge = format!("{}\nconnection up\naddress hub:1884{of_bridge}\n", broker(1883));
     let hub = format!("{}\n{of_hub}\n", broker(1884));
@@ -628,123 +628,6 @@ fn an_address_that_is_not_simulated_is_named_and_stops_the_fix() {
 }
 
 #[test]
-fn of_two_ways_the_one_with_a_second_address_stays() {
-    const COST: &str = "no longer uses the second address";
-    for rule in ["topic a out 1", "topic a in 1"] {
-        let ask = |first, second| {
-            let bridges =
-                format!("{first}\n{rule}\nconnection two\naddress hub:1884{second}\n{rule}");
-            of_three(&bridges, "", "", &["check"])
-        };
-        let advice = [
-            "begins in line 4; then `a` reaches",
-            "only over a bridge that may move to another address",
-        ];
-        assert_says(&ask("", " far:1885"), &advice, &[COST]);
-        assert_says(&ask(" far:1885", " far:1885"), &["begins in line 7\n"], &[COST]);
-        assert_says(&ask(" 10.0.0.9:1999", " far:1885"), &[COST], &[]);
-    }
-}
-
-#[test]
-fn a_bridge_is_said_to_fail_only_if_it_fails_at_the_broker_that_the_message_must_reach() {
-    const FAILS: &str = "only over a connection that always fails";
-    let bridges = " far:1885\ntopic a out 1\nconnection two\naddress hub:1886\ntopic a out 1";
-    let websockets = "protocol websockets";
-    for (of_first_port, of_far, fails) in [("", websockets, false), (websockets, "", true)] {
-        let of_hub = format!("{of_first_port}\nlistener 1886");
-        let said = of_three(bridges, &of_hub, of_far, &["check"]);
-        assert_says(&said, &["never connects to one of its addresses", "[two-ways]"], &[]);
-        assert_eq!(said.contains(FAILS), fails, "{said}");
-    }
-}
-
-#[test]
-fn each_cost_of_the_remaining_way_is_named() {
-    const MOVES: &str = "only over a bridge that may move to another address";
-    for (option, costs) in [
-        (
-            "bridge_max_packet_size 500",
-            format!("only over a bridge that a size limit can block, and {MOVES}"),
-        ),
-        ("start_type lazy", format!("{MOVES}, and only over a lazy bridge")),
-        ("bridge_outgoing_retain false", format!("{MOVES}, and without the retain flag")),
-        ("cleansession true", format!("{MOVES}, and only over a bridge that does not queue it")),
-    ] {
-        let bridges = format!(
-            "\ntopic a out 1\nconnection two\naddress hub:1884 far:1885\ntopic a out 1\n{option}"
-        );
-        let said = of_three(&bridges, "", "", &["check"]);
-        assert_says(&said, &[&format!("begins in line 4; then `a` reaches `hub` {costs}\n")], &[]);
-    }
-}
-
-#[test]
-fn a_way_over_a_third_broker_is_left_with_what_that_broker_loses() {
-    const REMOVES_DIRECT: &str = "remove the bridge that begins in ./edge.conf:4";
-    const SMALLER: Option<&str> = Some("only over a way with a lower size limit");
-    let bridges =
-        "\ntopic a out 1\nconnection side\naddress far:1885\ntopic a out 1\nnotifications false";
-    for (of_hub, of_far, cost) in [
-        ("", "message_size_limit 500", SMALLER),
-        ("message_size_limit 900", "message_size_limit 500", SMALLER),
-        ("", "bridge_max_packet_size 500", Some("only over a bridge that a size limit can block")),
-        ("", "retain_available false", Some("without the retain flag")),
-        ("", "max_queued_messages 5", Some("only over a broker with a short queue")),
-        ("message_size_limit 500", "message_size_limit 900", None),
-        ("", "", None),
-    ] {
-        // Each other removal would stop messages for `far`, or from there.
-        let of_far = format!("connection on\naddress hub:1884\ntopic # out 1\n{of_far}");
-        let said = of_three(bridges, of_hub, &of_far, &["check"]);
-        let cost = cost.map(|cost| format!("; then `a` reaches `hub` {cost}")).unwrap_or_default();
-        assert_says(&said, &[&format!("{REMOVES_DIRECT}{cost}\n")], &[]);
-    }
-}
-
-/// What mosquitto 2.0.21 and 2.1 deliver over each of these ways.
-#[test]
-fn a_way_over_a_third_broker_is_left_with_its_real_qos_and_queue() {
-    for (direct, on, cost) in [
-        ("1\ncleansession true", "0", "; then `a` reaches `hub` with QoS 0\n"),
-        ("1", "0", "`hub` only over a bridge that does not queue it, and with QoS 0\n"),
-        (
-            "1",
-            "0\nqueue_qos0_messages true",
-            "`hub` only over a broker with a short queue, and with QoS 0\n",
-        ),
-        ("1", "0\nstart_type lazy", "`hub` only over a lazy bridge, and with QoS 0\n"),
-        ("1", "1\nstart_type lazy\ncleansession true", "`hub` only until a lazy bridge is idle\n"),
-    ] {
-        let bridges =
-            format!("\ntopic a out {direct}\nconnection side\naddress far:1885\ntopic a out 1");
-        let of_far = format!("connection on\naddress hub:1884\ntopic # out {on}");
-        assert_says(&of_three(&bridges, "", &of_far, &["check"]), &[cost], &[]);
-    }
-}
-
-#[test]
-fn a_cost_for_several_brokers_is_called_an_example() {
-    let of_hub = "message_size_limit 50\nconnection on\naddress far:1885\ntopic a both 2";
-    let of_far = "connection home\naddress edge:1883\ntopic a both 1";
-    // Any removal in this ring leaves two brokers a worse way to each other.
-    let said = of_three("\ntopic a both 2", of_hub, of_far, &["check"]);
-    assert_says(&said, &["; then, for example, `a` reaches"], &[]);
-}
-
-#[test]
-fn a_lazy_bridge_does_not_connect_for_the_messages_that_come_in() {
-    const WAITS: &str =
-        "then `a` reaches `edge` only when a lazy bridge connects for other messages";
-    let lazy = "topic a both 1\nstart_type lazy";
-    let down = "connection down\naddress edge:1883\ntopic a both 1\nbridge_outgoing_retain false";
-    let advice = "begins in ./edge.conf:4; then `a` reaches `edge` without the retain flag\n";
-    assert_says(&of_edge_and_hub(lazy, down, &["check"]), &[advice], &[WAITS]);
-    let lazy = format!("{lazy}\ntopic b out 1");
-    assert_says(&of_edge_and_hub(&lazy, down, &["check"]), &[WAITS], &[]);
-}
-
-#[test]
 fn the_retain_flag_is_advised_with_the_later_bridge_that_it_disconnects() {
     const HARM: &str = "but a retained message would then disconnect bridge `on`";
     let on = "connection on\naddress far:1885\ntopic a out 1\nnotifications false";
@@ -785,63 +668,6 @@ fn a_bridge_to_a_broker_that_retains_nothing_forwards_other_messages() {
             None => assert_says(&said, &[], &["[retain-flag]"]),
         }
     }
-}
-
-#[test]
-fn of_two_ways_the_better_one_stays() {
-    let down = |lines| format!("connection down\naddress edge:1883\n{lines}");
-    for (up, of_hub, removed) in [
-        ("topic a out 0", down("topic a in 1"), "./edge.conf:4"),
-        ("topic a out 1\ncleansession true", down("topic a in 1"), "./edge.conf:4"),
-        ("topic a out 1\nlocal_cleansession true", down("topic a in 2"), "./edge.conf:4"),
-        ("topic a out 1\nstart_type lazy", down("topic a in 1"), "./edge.conf:4"),
-        ("topic a out 1", down("topic a in 2"), "./edge.conf:4"),
-        ("topic a out 1", down("topic a in 1\nnotification_topic state"), "./edge.conf:4"),
-        ("topic a out 1\nbridge_outgoing_retain false", down("topic a in 1"), "./edge.conf:4"),
-        ("topic a out 1\nbridge_max_packet_size 200", down("topic a in 1"), "./edge.conf:4"),
-        ("topic a out 1\nbridge_tls_use_os_certs true", down("topic a in 1"), "./edge.conf:4"),
-        (
-            "topic a out 1",
-            format!("allow_anonymous false\n{}", down("topic a in 1")),
-            "./edge.conf:4",
-        ),
-        ("topic a out 1", down("topic a in 1\ntry_private false"), "line 4"),
-        ("topic a out 0", down("topic a in 1\nstart_type lazy"), "line 4"),
-        ("topic a out 1", down("topic a in 0"), "line 4"),
-        ("topic a out 1", down("topic a in 1\ncleansession true"), "line 4"),
-    ] {
-        let advice = format!("fix: remove the bridge that begins in {removed}\n");
-        assert_says(&of_edge_and_hub(up, &of_hub, &["check"]), &[&advice], &[]);
-    }
-}
-
-#[test]
-fn a_lazy_bridge_keeps_the_rule_that_lets_it_connect() {
-    let advice =
-        "fix: remove the bridge that begins in line 4; then `a` reaches `hub` only over a lazy";
-    for other_rules in
-        ["topic b in 1", "topic b in 1\ntopic rare out 1", "topic log out 0", "topic rare out 1"]
-    {
-        let up = format!("topic a out 1\nstart_type lazy\n{other_rules}");
-        let down = "connection down\naddress edge:1883\ntopic a in 1";
-        assert_says(&of_edge_and_hub(&up, down, &["check"]), &[advice], &[]);
-    }
-}
-
-#[test]
-fn the_way_that_no_large_message_blocks_is_not_removed_without_a_word() {
-    const HARM: &str = "only over a bridge that a size limit can block";
-    let down = "connection down\naddress edge:1883\ntopic a in 0";
-    let ask = |limit| of_edge_and_hub("topic a out 1", &format!("{limit}\n{down}"), &["check"]);
-    assert_says(&ask("max_packet_size 200"), &[HARM], &[]);
-    assert_says(&ask(""), &["[two-ways]"], &[HARM]);
-}
-
-#[test]
-fn a_removed_bridge_names_the_state_that_stays_behind() {
-    let up = "topic a out 1\nnotification_topic up";
-    let down = "connection down\naddress edge:1883\ntopic a in 1\nnotification_topic down";
-    assert_says(&of_edge_and_hub(up, down, &["check"]), &["its state on `down` stays 0"], &[]);
 }
 
 #[test]

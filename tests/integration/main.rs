@@ -54,6 +54,7 @@ mod redundant_tree;
 mod refusals;
 mod refused_steps;
 mod released;
+mod removals;
 mod replay;
 mod reports;
 mod restarts;

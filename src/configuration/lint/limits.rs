@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::text::{counted, listed};
 
@@ -342,7 +341,7 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
 
 pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
     let mut gaps = Vec::new();
-    if link.settings.start == StartType::Lazy {
+    if link.is_lazy() {
         let fact = format!(
             "with `start_type lazy`, mosquitto connects only when {} messages are queued (`threshold`); \
              the simulated bridge connects at once",

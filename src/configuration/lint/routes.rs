@@ -10,7 +10,6 @@ use serde::Serialize;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::differences::Difference;
 use twinboard_messaging::broker::is_reserved_topic;
-use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 use super::missing_rule::{self, Missing, Offers};
@@ -413,7 +412,7 @@ impl Route {
 /// A remark if the real bridge makes this hop only under a condition.
 fn forwarding_condition(link: &Link<'_>, hop: &Hop) -> Option<String> {
     let name = &link.settings.name;
-    if link.settings.start == StartType::Lazy {
+    if link.is_lazy() {
         let threshold = link.settings.threshold;
         Some(format!("bridge {name} connects only when {threshold} messages are queued"))
     } else if let Some(group) = link.settings.rules[hop.rule].filter(hop.direction).group() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::service::Service;
+use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::broker::{Address, BridgeSettings, Limits, service};
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
@@ -379,6 +380,10 @@ impl<'a> Link<'a> {
     /// Its addresses, without the number that `address HOST PORT` has as a second host.
     pub(super) fn addresses(&self) -> impl Iterator<Item = &'a Address> + use<'a> {
         self.settings.addresses.iter().filter(|address| address.host.parse::<u16>().is_err())
+    }
+
+    pub(super) fn is_lazy(&self) -> bool {
+        self.settings.start == StartType::Lazy
     }
 
     pub(super) fn has_second_address(&self) -> bool {

@@ -14,6 +14,7 @@
 //! A [correction](crate::conf::advice::correction) of the text is a fix without changes. It is never
 //! applied unasked, and only a caller that has the files can try it.
 
+mod arrival;
 pub(super) mod baseline;
 mod change;
 mod edit;
@@ -21,6 +22,7 @@ mod old_session;
 mod onward;
 pub(super) mod preview;
 pub(super) mod proposals;
+mod queueing;
 mod route_cost;
 pub mod safety;
 pub(super) mod side_effects;
@@ -36,9 +38,10 @@ pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
 use twinboard_messaging::mqtt::Topic;
 
+use self::arrival::Ends;
 use self::preview::NewFindings;
 use self::safety::Risk;
-use self::worse_way::Way;
+use self::worse_way::RemainingWay;
 use super::system::{Link, System};
 use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;
@@ -53,6 +56,8 @@ pub struct Fix {
     /// The change that each edit makes.
     changes: Vec<Change>,
     costs: BTreeSet<Cost>,
+    /// The routes from which it takes a way. Its costs assume that their other ways remain.
+    fewer_ways: BTreeSet<Ends>,
     /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,
@@ -108,13 +113,19 @@ enum Cost {
     NoInflightLimit,
     /// A bridge keeps QoS 2, and no longer sends its state.
     Qos2WithoutState,
+    /// A route is gone whose bridges may never have connected.
+    NoRule {
+        topic: Topic,
+        from: String,
+        to: String,
+    },
     /// A message still reaches a broker, but its best way there is gone.
-    WorseWay(Way),
+    WorseWay(RemainingWay),
     /// A rule has QoS 1 in place of QoS 2.
     Duplicates,
     NotQueued,
-    /// On its remaining way, a message may fail to arrive although nothing is broken.
-    UnreliableWay(Way),
+    /// The remaining way of a message has a bridge that may not be connected when it is needed.
+    UnreliableWay(RemainingWay),
     /// A lazy bridge loses some of the messages that make it connect.
     ConnectsLess(String),
     /// A topic no longer goes over this bridge, which has a second address.
@@ -123,6 +134,8 @@ enum Cost {
     StateStaysDown(Topic),
     NoBridgeState,
     NoStateAtAll,
+    /// Each remaining way of a message has a bridge that may never connect.
+    BrokenWay(RemainingWay),
     /// A message no longer reaches a broker under this topic.
     Renames {
         topic: Topic,
@@ -164,7 +177,10 @@ impl fmt::Display for Cost {
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }
-            Self::WorseWay(way) | Self::UnreliableWay(way) => way.fmt(f),
+            Self::WorseWay(way) | Self::UnreliableWay(way) | Self::BrokenWay(way) => way.fmt(f),
+            Self::NoRule { topic, from, to } => {
+                write!(f, "then no rule brings `{topic}` from `{from}` to `{to}`")
+            }
             Self::ConnectsLess(bridge) => {
                 write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
             }
@@ -278,6 +294,12 @@ impl Fix {
         }
     }
 
+    /// Whether both fixes take a way from the same route, so that together they may leave it none.
+    fn competes_with(&self, earlier: &Self) -> bool {
+        !self.fewer_ways.is_disjoint(&earlier.fewer_ways)
+            && self.edits.iter().any(|edit| !earlier.edits.contains(edit))
+    }
+
     /// The edits whose changes are wanted.
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
@@ -300,7 +322,11 @@ impl Fix {
                 | Cost::NoInflightLimit,
             ) => 0,
             Some(
-                Cost::Qos2WithoutState | Cost::WorseWay(_) | Cost::Duplicates | Cost::NotQueued,
+                Cost::Qos2WithoutState
+                | Cost::NoRule { .. }
+                | Cost::WorseWay(_)
+                | Cost::Duplicates
+                | Cost::NotQueued,
             ) => 1,
             Some(
                 Cost::UnreliableWay(_)
@@ -310,7 +336,9 @@ impl Fix {
                 | Cost::NoBridgeState
                 | Cost::NoStateAtAll,
             ) => 2,
-            Some(Cost::Renames { .. } | Cost::Stops { .. }) => 3,
+            Some(Cost::BrokenWay(_)) => 3,
+            Some(Cost::Renames { .. }) => 4,
+            Some(Cost::Stops { .. }) => 5,
         }
     }
 
@@ -456,12 +484,16 @@ impl Advised {
             if let Some(advice) = self.by_file_and_line.get(&(edit.file.clone(), edit.line))
                 && advice.edit.as_ref() != Some(edit)
             {
-                return Some(format!(
-                    "first correct the finding `{}` about {}:{}, and then run `check` again",
-                    advice.finding_id, edit.file, edit.line
-                ));
+                return Some(first_correct(advice.finding_id, &edit.file, edit.line));
             }
         }
         None
     }
+}
+
+/// The advice of a finding whose fix must wait for that of another one.
+fn first_correct(finding_id: &str, file: &str, line: usize) -> String {
+    format!(
+        "first correct the finding `{finding_id}` about {file}:{line}, and then run `check` again"
+    )
 }

@@ -1,132 +1,169 @@
 //! Finds what a fix costs the messages that have arrived before it, by comparing their routes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::mqtt::{Direction, Topic};
 
+use super::arrival::{Arrival, Ends, Route, routes};
 use super::baseline::Baseline;
 use super::onward::DIRECTIONS;
+use super::queueing::{makes_connect, may_never_connect};
 use super::{Cost, Fix};
-use crate::lint::routing::{Hop, Walks};
+use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
 
-/// The broker where a message is published, its topic there, and another broker that it reaches.
-pub(super) type Route<'a> = (usize, &'a Topic, usize);
-/// The topics under which the message of each route arrives.
-type Topics<'a> = BTreeMap<Route<'a>, BTreeSet<&'a Topic>>;
-/// Whether a hop over a bridge has a quality that its message should keep.
-pub(super) type Quality<'a> = dyn Fn(&Link<'_>, &Hop) -> bool + 'a;
+/// The arrivals before a fix, and those in the system with it.
+pub(super) struct Comparison<'a> {
+    pub baseline: &'a Baseline<'a>,
+    pub fixed: &'a System,
+    pub fixed_links: &'a [Link<'a>],
+    pub before: Vec<Arrival<'a>>,
+    pub after: Vec<Arrival<'a>>,
+}
 
 impl Baseline<'_> {
-    /// What happens to the messages in the `fixed` system, whose walks are `after`.
-    pub(super) fn costs_in_routes(&self, fix: &Fix, fixed: &System, after: &Walks) -> Vec<Cost> {
+    /// The `fix` with what it does to the messages in the `fixed` system, whose walks are `after`.
+    pub(super) fn with_costs_in_routes(&self, mut fix: Fix, fixed: &System, after: &Walks) -> Fix {
         let links: Vec<_> = fixed.links().collect();
-        // A message that no longer arrives has lost the second address, too.
-        let lost_way = self
-            .lost_arrival(&reached(after, &links))
-            .or_else(|| self.lost_second_address(after, &links));
-        let lost = [lost_way, self.lost_state(&links), self.lost_connections(after, &links)];
-        lost.into_iter().flatten().chain(self.worse_ways(fix, fixed, after, &links)).collect()
+        let comparison = Comparison {
+            baseline: self,
+            fixed,
+            fixed_links: &links,
+            before: Arrival::all(&self.walks, &self.links),
+            after: Arrival::all(after, &links),
+        };
+        fix.fewer_ways = comparison.fewer_ways();
+        let lost = &routes(&comparison.before) - &routes(&comparison.after);
+        let in_use = &lost & &comparison.connected_routes();
+        let mut costs = comparison.lost_arrivals(&lost, &in_use);
+        costs.extend(comparison.lost_state());
+        costs.extend(comparison.lost_connections());
+        costs.extend(comparison.lost_second_address(&in_use));
+        costs.extend(comparison.worse_ways(&fix));
+        fix.costs.extend(costs);
+        fix
+    }
+}
+
+impl<'a> Comparison<'a> {
+    pub(super) fn name(&self, broker: usize) -> String {
+        self.baseline.walks.names[broker].clone()
     }
 
-    /// Finds a remaining lazy bridge that no longer sends all the topics for which it connected.
-    fn lost_connections(&self, after: &Walks, new_links: &[Link<'_>]) -> Option<Cost> {
-        let mut lazy = new_links.iter().filter(|link| {
-            link.settings.start == StartType::Lazy && !link.settings.rules.is_empty()
-        });
-        let sent = |link, walks| carried_by(link, Direction::Out, walks);
-        let link = lazy.find(|link| !sent(*link, &self.walks).is_subset(&sent(*link, after)))?;
+    pub(super) fn always_fails(&self, link: &Link<'_>) -> bool {
+        self.baseline.failing_links.contains(&link.number)
+    }
+
+    /// Whether the real bridge connects, as the simulated one does.
+    pub(super) fn connects(&self, link: &Link<'_>) -> bool {
+        !self.always_fails(link) && !may_never_connect(self.fixed, link)
+    }
+
+    /// The routes that have had a way on which all bridges connect.
+    pub(super) fn connected_routes(&self) -> BTreeSet<Route<'a>> {
+        let connected = self.before.iter().filter(|it| it.links().all(|link| self.connects(link)));
+        connected.map(|arrival| arrival.route).collect()
+    }
+
+    /// The routes that lose one of their ways. Two rules of the same bridge are one way.
+    fn fewer_ways(&self) -> BTreeSet<Ends> {
+        let way = |arrival: &Arrival<'a>| {
+            (arrival.route, arrival.links().map(|link| link.number).collect::<Vec<_>>())
+        };
+        let remaining: BTreeSet<_> = self.after.iter().map(way).collect();
+        let lost = self.before.iter().filter(|arrival| !remaining.contains(&way(arrival)));
+        lost.map(|arrival| arrival.route.ends()).collect()
+    }
+
+    /// Names one message that no longer reaches a broker, and one that does so under another topic.
+    /// `in_use` are those of the `lost` routes whose bridges connect.
+    fn lost_arrivals(&self, lost: &BTreeSet<Route<'_>>, in_use: &BTreeSet<Route<'_>>) -> Vec<Cost> {
+        let reached: BTreeSet<_> = routes(&self.after).into_iter().map(Route::ends).collect();
+        let (renamed, stopped): (Vec<Route<'_>>, Vec<_>) =
+            in_use.iter().partition(|route| reached.contains(&route.ends()));
+        let mut costs = Vec::new();
+        if let Some(route) = stopped.first() {
+            let (from, to) = (self.name(route.from), self.name(route.to));
+            costs.push(Cost::Stops { topic: route.topic.clone(), from, to });
+        } else if let Some(route) = lost.difference(in_use).next() {
+            let (from, to) = (self.name(route.from), self.name(route.to));
+            costs.push(Cost::NoRule { topic: route.arrives_as.clone(), from, to });
+        }
+        if let Some(route) = renamed.first() {
+            costs.push(Cost::Renames { topic: route.arrives_as.clone(), to: self.name(route.to) });
+        }
+        costs
+    }
+
+    /// Finds a removed bridge whose state somebody reads. Its will is the last message there.
+    fn lost_state(&self) -> Option<Cost> {
+        let Baseline { system, links, .. } = self.baseline;
+        let mut removed = links
+            .iter()
+            .zip(self.fixed_links)
+            .filter(|(old, new)| !old.settings.rules.is_empty() && new.settings.rules.is_empty());
+        removed.find_map(|(old, _)| {
+            let topic = old.state_topic()?;
+            let is_read = old.brokers().any(|node| system.reads_state(Some(node), old));
+            is_read.then_some(Cost::StateStaysDown(topic))
+        })
+    }
+
+    /// Finds a remaining lazy bridge that no longer queues all the topics for which it connected.
+    fn lost_connections(&self) -> Option<Cost> {
+        let queued = |system: &System, link: &Link<'_>, arrivals: &[Arrival<'_>]| {
+            let sent = carried_by(link, Direction::Out, arrivals);
+            let queued = sent.filter(|arrival| {
+                makes_connect(system, link, Direction::Out, arrival.last_hop().qos)
+            });
+            queued.map(|arrival| arrival.route.topic.clone()).collect::<BTreeSet<_>>()
+        };
+        let Baseline { system, links, .. } = self.baseline;
+        let (_, link) = links.iter().zip(self.fixed_links).find(|(old, new)| {
+            let still_queued = || queued(self.fixed, new, &self.after);
+            new.is_lazy()
+                && !new.settings.rules.is_empty()
+                && !queued(system, old, &self.before).is_subset(&still_queued())
+        })?;
         Some(Cost::ConnectsLess(link.settings.name.clone()))
     }
 
     /// Finds a topic that a bridge with a second address has carried, and now none with those addresses.
-    fn lost_second_address(&self, after: &Walks, new_links: &[Link<'_>]) -> Option<Cost> {
-        for link in self.links.iter().filter(|link| link.has_second_address()) {
+    /// The `named` routes have a worse cost already.
+    fn lost_second_address(&self, named: &BTreeSet<Route<'_>>) -> Option<Cost> {
+        for link in self.baseline.links.iter().filter(|link| link.has_second_address()) {
             let can_replace = |other: &&Link<'_>| {
                 other.local_node == link.local_node
                     && link.addresses().all(|address| other.settings.addresses.contains(address))
             };
             for direction in DIRECTIONS {
-                let bridges = new_links.iter().filter(can_replace);
-                let now = bridges.flat_map(|other| carried_by(other, direction, after)).collect();
-                if let Some(&topic) =
-                    carried_by(link, direction, &self.walks).difference(&now).next()
-                {
+                let bridges = self.fixed_links.iter().filter(can_replace);
+                let now = topics(bridges.flat_map(|it| carried_by(it, direction, &self.after)));
+                let carried = carried_by(link, direction, &self.before);
+                let old = topics(carried.filter(|arrival| !named.contains(&arrival.route)));
+                if let Some(&topic) = old.difference(&now).next() {
                     return Some(Cost::NoSecondAddress(topic.clone(), link.settings.name.clone()));
                 }
             }
         }
         None
     }
-
-    /// Finds a removed bridge whose state somebody reads. Its will is the last message there.
-    fn lost_state(&self, new_links: &[Link<'_>]) -> Option<Cost> {
-        let mut removed =
-            self.links.iter().zip(new_links).filter(|(old, new)| {
-                !old.settings.rules.is_empty() && new.settings.rules.is_empty()
-            });
-        removed.find_map(|(old, _)| {
-            let topic = old.state_topic()?;
-            let is_read = old.brokers().any(|node| self.system.reads_state(Some(node), old));
-            is_read.then_some(Cost::StateStaysDown(topic))
-        })
-    }
-
-    /// Finds a message that no longer reaches a broker, or not under the same topic.
-    fn lost_arrival(&self, new: &Topics<'_>) -> Option<Cost> {
-        let old = reached(&self.walks, &self.links);
-        let name = |site: usize| self.walks.names[site].clone();
-        if let Some(&(from, topic, to)) = old.keys().find(|route| !new.contains_key(*route)) {
-            return Some(Cost::Stops { topic: topic.clone(), from: name(from), to: name(to) });
-        }
-        old.iter().find_map(|(route, topics)| {
-            let (_, _, to) = *route;
-            let topic = topics.difference(&new[route]).next()?;
-            Some(Cost::Renames { topic: Topic::clone(topic), to: name(to) })
-        })
-    }
 }
 
-fn reached<'a>(walks: &'a Walks, links: &[Link<'_>]) -> Topics<'a> {
-    let mut all = Topics::new();
-    for (route, topic) in arrivals_with(&|_, _| true, walks, links) {
-        all.entry(route).or_default().insert(topic);
-    }
-    all
+/// The arrivals whose last hop crosses a bridge in one direction.
+fn carried_by<'a>(
+    link: &Link<'_>,
+    direction: Direction,
+    arrivals: &'a [Arrival<'a>],
+) -> impl Iterator<Item = &'a Arrival<'a>> + use<'a> {
+    let number = link.number;
+    arrivals.iter().filter(move |arrival| {
+        let hop = arrival.last_hop();
+        hop.link == number && hop.direction == direction
+    })
 }
 
-/// The routes that have a way on which all hops have this quality.
-pub(super) fn routes_with<'a>(
-    quality: &Quality<'_>,
-    walks: &'a Walks,
-    links: &[Link<'_>],
-) -> BTreeSet<Route<'a>> {
-    arrivals_with(quality, walks, links).map(|(route, _)| route).collect()
-}
-
-/// The route and the last topic of each way on which all hops have this quality.
-fn arrivals_with<'a>(
-    quality: &Quality<'_>,
-    walks: &'a Walks,
-    links: &[Link<'_>],
-) -> impl Iterator<Item = (Route<'a>, &'a Topic)> {
-    let arrivals = walks.arrivals().filter(move |(walk, last)| {
-        let mut way = std::iter::successors(Some(*last), |hop| walk.before(hop));
-        walk.site != last.to
-            && way.all(|hop| tries_to_connect(&links[hop.link]) && quality(&links[hop.link], hop))
-    });
-    arrivals.map(|(walk, last)| ((walk.site, &walk.topic, last.to), &last.topic))
-}
-
-/// The topics of the messages that cross a bridge in one direction, as they were published.
-fn carried_by<'a>(link: &Link<'_>, direction: Direction, walks: &'a Walks) -> BTreeSet<&'a Topic> {
-    let hops = walks.arrivals();
-    let sent = hops.filter(|(_, hop)| hop.link == link.number && hop.direction == direction);
-    sent.map(|(walk, _)| &walk.topic).collect()
-}
-
-/// A lazy bridge connects only when messages wait to go out. The simulated one connects at once.
-fn tries_to_connect(link: &Link<'_>) -> bool {
-    link.settings.start != StartType::Lazy || link.rules_for(Direction::Out).next().is_some()
+/// The topics under which these messages were published.
+fn topics<'a>(arrivals: impl Iterator<Item = &'a Arrival<'a>>) -> BTreeSet<&'a Topic> {
+    arrivals.map(|arrival| arrival.route.topic).collect()
 }

@@ -55,7 +55,7 @@ struct NewRule<'a> {
 
 impl NewRule<'_> {
     fn risks(self, system: &System, links: &[Link<'_>]) -> Vec<Option<Risk>> {
-        vec![self.refused_qos(system, links), self.limit_of_queued_messages(system, links)]
+        vec![self.refused_qos(system, links), self.limit_above_qos_0(system, links)]
     }
 
     /// Finds a bridge whose remote broker refuses a QoS that the old rule did not have.
@@ -81,7 +81,7 @@ impl NewRule<'_> {
     }
 
     /// Finds a limit that the messages meet because they have QoS 1 or 2, as they had not before.
-    fn limit_of_queued_messages(self, system: &System, links: &[Link<'_>]) -> Option<Risk> {
+    fn limit_above_qos_0(self, system: &System, links: &[Link<'_>]) -> Option<Risk> {
         let Self { link, old, new } = self;
         let resends =
             |rule: &BridgeRule, direction| rule.goes(direction) && rule.qos() > QoS::AtMostOnce;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::baseline::Baseline;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
-use super::{Advised, Change, Fix, side_effects, source};
+use super::{Advised, Change, Fix, first_correct, side_effects, source};
 use crate::conf::site::Source;
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
@@ -67,7 +67,7 @@ fn with_side_effects(
     risks.iter().fold(advice, |words, risk| format!("{words}; but {risk}"))
 }
 
-/// Where two findings would rewrite a line differently, the less urgent one loses its fix, and
+/// Where the fixes of two findings do not go together, the less urgent one loses its fix, and
 /// refers to the other finding.
 fn withdraw_conflicting_advice(
     fixed: &mut [(Finding, Option<Fix>, Proposals)],
@@ -78,16 +78,23 @@ fn withdraw_conflicting_advice(
     ordered.sort_by_key(|(finding, ..)| (finding.is_loss(), !finding.is_about_a_line()));
     let mut advised = Advised::default();
     let mut removed_rules = BTreeSet::new();
+    let mut kept: Vec<(&Finding, &Fix)> = Vec::new();
     for (finding, fix, proposals) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
         let instead = match (&fix, proposals.first()) {
-            (Some(fix), _) => advised.instead_of(fix).or_else(|| {
-                empties_bridge(fix, links, &mut removed_rules).then(|| {
-                    "first correct the other findings about this bridge, and then run \
-                     `check` again"
-                        .to_owned()
+            (Some(fix), _) => advised
+                .instead_of(fix)
+                .or_else(|| {
+                    let (other, _) = kept.iter().find(|(_, other)| fix.competes_with(other))?;
+                    Some(first_correct(other.id, &other.file, other.line?))
                 })
-            }),
+                .or_else(|| {
+                    empties_bridge(fix, links, &mut removed_rules).then(|| {
+                        "first correct the other findings about this bridge, and then run \
+                         `check` again"
+                            .to_owned()
+                    })
+                }),
             (None, Some(changes)) if finding.is_loss() => {
                 advised.instead_of(&Fix::outline(links, changes))
             }
@@ -98,6 +105,7 @@ fn withdraw_conflicting_advice(
             *fix = None;
         } else {
             advised.add(finding, fix.as_ref());
+            kept.extend(fix.as_ref().map(|fix| (&*finding, fix)));
         }
     }
 }
@@ -185,8 +193,7 @@ impl Baseline<'_> {
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let mut costs = fix.costs.clone();
-        costs.extend(self.costs_in_routes(&fix, &fixed, &after));
-        Some(Fix { costs, new_findings, is_only_advice, ..fix })
+        let fix = self.with_costs_in_routes(fix, &fixed, &after);
+        Some(Fix { new_findings, is_only_advice, ..fix })
     }
 }

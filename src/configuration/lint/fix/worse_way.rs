@@ -1,24 +1,25 @@
 //! Finds the messages that still arrive after a fix, but over a worse way than before.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use twinboard_messaging::broker::settings::StartType;
-use twinboard_messaging::mqtt::{Direction, QoS, Topic};
+use twinboard_messaging::mqtt::{QoS, Topic};
 
-use super::baseline::Baseline;
-use super::onward::DIRECTIONS;
-use super::route_cost::{Quality, Route, routes_with};
+use super::arrival::{Arrival, Route, routes_with_less};
+use super::queueing::{makes_connect, queue_length, queues};
+use super::route_cost::Comparison;
 use super::safety::Risk;
 use super::side_effects::has_tight_queue;
 use super::size_limits::SizeLimits;
 use super::{Cost, Fix};
-use crate::lint::routing::{Hop, Walks};
+use crate::lint::routing::Hop;
 use crate::lint::system::{Link, System};
 
 /// How a message reaches a broker after a fix.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Way {
+pub(super) struct RemainingWay {
     topic: Topic,
     to: String,
     how: Vec<&'static str>,
@@ -26,7 +27,7 @@ pub(super) struct Way {
     is_example: bool,
 }
 
-impl fmt::Display for Way {
+impl fmt::Display for RemainingWay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let then = if self.is_example { "then, for example," } else { "then" };
         write!(f, "{then} `{}` reaches `{}` {}", self.topic, self.to, self.how.join(", and "))
@@ -34,130 +35,141 @@ impl fmt::Display for Way {
 }
 
 /// The routes that had a way with some quality, and now have none, with the words for that.
-struct Loss<'a> {
+struct LostQuality<'a> {
     routes: BTreeSet<Route<'a>>,
     how: &'static str,
 }
 
-/// Compares the ways of some routes before and after a fix.
-struct Comparison<'a> {
-    before: &'a Baseline<'a>,
-    fixed: &'a System,
-    after: &'a Walks,
-    links: &'a [Link<'a>],
-    routes: BTreeSet<Route<'a>>,
+impl LostQuality<'_> {
+    /// Leaves out the routes of a worse loss, whose words make this one needless.
+    fn except(self, worse: &Self) -> Self {
+        Self { routes: &self.routes - &worse.routes, ..self }
+    }
 }
 
-impl Baseline<'_> {
-    /// Names each quality that a message has lost. `after` and `links` are those of the `fixed`
-    /// system.
-    pub(super) fn worse_ways(
-        &self,
-        fix: &Fix,
-        fixed: &System,
-        after: &Walks,
-        links: &[Link<'_>],
-    ) -> Vec<Cost> {
-        let routes = routes_with(&|_, _| true, after, links);
-        let mut comparison = Comparison { before: self, fixed, after, links, routes };
-        let unreliable = comparison.lost_reliability();
-        // Beside that, the other losses of such a route do not matter.
-        comparison
-            .routes
-            .retain(|route| unreliable.iter().all(|loss| !loss.routes.contains(route)));
-        let worse = comparison.lost_qualities(fix);
-        let unreliable = self.examples(unreliable).map(Cost::UnreliableWay);
-        unreliable.chain(self.examples(worse).map(Cost::WorseWay)).collect()
+impl<'a> Comparison<'a> {
+    /// Names each quality that a message has lost.
+    pub(super) fn worse_ways(mut self, fix: &Fix) -> Vec<Cost> {
+        let fixed = self.fixed;
+        let fails = self
+            .lost("only over a connection that always fails", |link, _| !self.always_fails(link));
+        let never = self
+            .lost("only over a lazy bridge that may never connect", |link, _| self.connects(link))
+            .except(&fails);
+        self.keep_ways_that_connect();
+
+        let once = self.lost("only over a bridge that does not reconnect", |link, _| {
+            link.settings.start != StartType::Once
+        });
+        let waits = self
+            .lost("only when a lazy bridge connects for other messages", |link, hop| {
+                !link.is_lazy() || makes_connect(fixed, link, hop.direction, hop.qos)
+            });
+        let worse = self.lost_qualities(fix, &waits);
+        let broken = self.examples(vec![fails, never]).map(Cost::BrokenWay);
+        let unreliable = self.examples(vec![once, waits]).map(Cost::UnreliableWay);
+        broken.chain(unreliable).chain(self.examples(worse).map(Cost::WorseWay)).collect()
     }
 
-    /// One example for each loss. Losses share their example where they can.
-    fn examples(&self, losses: Vec<Loss<'_>>) -> impl Iterator<Item = Way> {
-        let mut by_example: BTreeMap<Route<'_>, Vec<Loss<'_>>> = BTreeMap::new();
+    /// Where a route has had a way that connects, its other ways have no quality to lose or to keep.
+    fn keep_ways_that_connect(&mut self) {
+        let connected = self.connected_routes();
+        let counts = |arrival: &&Arrival<'a>| {
+            !connected.contains(&arrival.route) || arrival.links().all(|link| self.connects(link))
+        };
+        let kept = |arrivals: &[Arrival<'a>]| arrivals.iter().filter(counts).cloned().collect();
+        (self.before, self.after) = (kept(&self.before), kept(&self.after));
+    }
+
+    fn lost<T: Ord>(
+        &self,
+        how: &'static str,
+        quality: impl Fn(&Link<'_>, &Hop) -> T,
+    ) -> LostQuality<'a> {
+        LostQuality { routes: routes_with_less(quality, &self.before, &self.after), how }
+    }
+
+    /// The worst loss comes first. One that other words of the advice imply is left out.
+    fn lost_qualities(&self, fix: &Fix, waits: &LostQuality<'a>) -> Vec<LostQuality<'a>> {
+        let fixed = self.fixed;
+        // A fix that raises the QoS names that limit itself.
+        let names_limit = fix
+            .side_effects
+            .iter()
+            .any(|risk| matches!(risk, Risk::SizeLimit(_) | Risk::BridgeSizeLimit(_)));
+        let blocks = self.lost("only over a bridge that a size limit can block", |link, hop| {
+            names_limit || !can_block(fixed, link, hop)
+        });
+        let smaller = self.lost("only over a way with a lower size limit", |link, hop| {
+            SizeLimits::of(fixed, link, hop.direction).lowest().unwrap_or(usize::MAX)
+        });
+        let smaller = smaller.except(&blocks);
+        let moves = self.lost("only over a bridge that may move to another address", |link, _| {
+            !link.has_second_address()
+        });
+        let lazy = self.lost("only over a lazy bridge", |link, _| !link.is_lazy());
+        let later = self.lost("only over a lazy bridge with a higher `threshold`", |link, _| {
+            Reverse(link.is_lazy().then_some(link.settings.threshold))
+        });
+        let later = later.except(&lazy).except(waits);
+
+        let is_named = |cost| fix.costs.contains(&cost);
+        let mut losses = vec![blocks, smaller, moves, lazy.except(waits), later];
+        if !is_named(Cost::NotRetained) {
+            losses
+                .push(self.lost("without the retain flag", |link, hop| retains(fixed, link, hop)));
+        }
+        if !is_named(Cost::NotQueued) {
+            let qos_0 = self.lost("with QoS 0", |_, hop| hop.qos > QoS::AtMostOnce);
+            let lower_qos = self.lost("with a lower QoS", |_, hop| hop.qos).except(&qos_0);
+            losses.extend(self.lost_queues());
+            losses.push(qos_0);
+            if !is_named(Cost::Duplicates) {
+                losses.push(lower_qos);
+            }
+        }
+        losses
+    }
+
+    /// What a message loses while a bridge of its way is not connected.
+    fn lost_queues(&self) -> Vec<LostQuality<'a>> {
+        let fixed = self.fixed;
+        let sender = |hop: &Hop| fixed.nodes.get(hop.from).map(|node| &node.conf);
+        let is_queued = |link: &Link<'_>, hop: &Hop| queues(fixed, link, hop.direction, hop.qos);
+        let no_queue = self.lost("only over a bridge that does not queue it", is_queued);
+        let shorter = self.lost("only over a broker with a shorter queue", |link, hop| {
+            queue_length(fixed, link, hop.direction)
+        });
+        let limited = self.lost("only over a broker with another limit on its queue", |_, hop| {
+            sender(hop).is_none_or(|conf| !has_tight_queue(conf, true))
+        });
+        let limited = limited.except(&shorter);
+        let not_saved = self.lost("only over a broker without persistence", |link, hop| {
+            is_queued(link, hop) && sender(hop).is_none_or(|conf| conf.settings.persistence)
+        });
+        let not_qos_0 = self.lost("only over a broker that does not queue QoS 0", |link, hop| {
+            queues(fixed, link, hop.direction, QoS::AtMostOnce)
+        });
+        let milder = [shorter, limited, not_saved, not_qos_0].map(|loss| loss.except(&no_queue));
+        [no_queue].into_iter().chain(milder).collect()
+    }
+
+    /// One example for each loss that has a route. Losses share their example where they can.
+    fn examples(&self, losses: Vec<LostQuality<'a>>) -> impl Iterator<Item = RemainingWay> {
+        let mut by_example: BTreeMap<Route<'_>, Vec<LostQuality<'_>>> = BTreeMap::new();
         for loss in losses {
             let known = loss.routes.iter().find(|route| by_example.contains_key(*route));
             if let Some(&route) = known.or(loss.routes.first()) {
                 by_example.entry(route).or_default().push(loss);
             }
         }
-        by_example.into_iter().map(|((_, topic, to), losses)| Way {
-            topic: topic.clone(),
-            to: self.walks.names[to].clone(),
+        by_example.into_iter().map(|(route, losses)| RemainingWay {
+            topic: route.topic.clone(),
+            to: self.name(route.to),
             how: losses.iter().map(|loss| loss.how).collect(),
-            is_example: losses.iter().flat_map(|loss| &loss.routes).any(|(.., other)| *other != to),
+            is_example: losses.iter().flat_map(|loss| &loss.routes).any(|it| it.to != route.to),
         })
     }
-}
-
-impl<'a> Comparison<'a> {
-    fn lost(&self, how: &'static str, quality: &Quality<'_>) -> Option<Loss<'a>> {
-        let before = routes_with(quality, &self.before.walks, &self.before.links);
-        let routes = &(&before & &self.routes) - &routes_with(quality, self.after, self.links);
-        (!routes.is_empty()).then_some(Loss { routes, how })
-    }
-
-    fn lost_reliability(&self) -> Vec<Loss<'a>> {
-        let fails = self.lost("only over a connection that always fails", &|link, _| {
-            !self.before.failing_links.contains(&link.number)
-        });
-        // A lazy bridge reconnects only when messages wait to go out. None wait in a clean session.
-        let ends = self.lost("only until a lazy bridge is idle", &|link, _| {
-            !is_lazy(link) || link.has_persistent_session(Direction::Out)
-        });
-        let waits = self
-            .lost("only when a lazy bridge connects for other messages", &|link, hop| {
-                !is_lazy(link) || hop.direction == Direction::Out
-            });
-        fails.into_iter().chain(ends.or(waits)).collect()
-    }
-
-    /// The worst loss comes first. One that other words of the advice imply is left out.
-    fn lost_qualities(&self, fix: &Fix) -> Vec<Loss<'a>> {
-        let Self { fixed, links, .. } = *self;
-        // A fix that raises the QoS names that limit itself.
-        let names_limit = fix
-            .side_effects
-            .iter()
-            .any(|risk| matches!(risk, Risk::SizeLimit(_) | Risk::BridgeSizeLimit(_)));
-        let blocks = self.lost("only over a bridge that a size limit can block", &|link, hop| {
-            names_limit || !can_block(fixed, link, hop)
-        });
-        let max_size = |link: &Link<'_>, direction| SizeLimits::of(fixed, link, direction).lowest();
-        let sizes = links.iter().flat_map(|link| DIRECTIONS.map(|it| max_size(link, it)));
-        let smaller = sizes.flatten().collect::<BTreeSet<_>>().into_iter().find_map(|limit| {
-            self.lost("only over a way with a lower size limit", &|link, hop| {
-                max_size(link, hop.direction).is_none_or(|size| size > limit)
-            })
-        });
-        let moves = self.lost("only over a bridge that may move to another address", &|link, _| {
-            !link.has_second_address()
-        });
-        let lazy = self.lost("only over a lazy bridge", &|link, _| !is_lazy(link));
-        let no_flag = self.lost("without the retain flag", &|link, hop| retains(fixed, link, hop));
-        let no_queue = self.lost("only over a bridge that does not queue it", &|link, hop| {
-            queues(fixed, link, hop)
-        });
-        let short_queue = self.lost("only over a broker with a short queue", &|_, hop| {
-            fixed.nodes.get(hop.from).is_none_or(|node| !has_tight_queue(&node.conf, true))
-        });
-        let qos_0 = self.lost("with QoS 0", &|_, hop| hop.qos > QoS::AtMostOnce);
-        let qos_1 = self.lost("with a lower QoS", &|_, hop| hop.qos == QoS::ExactlyOnce);
-
-        let unless_named =
-            |loss: Option<Loss<'a>>, cost| loss.filter(|_| !fix.costs.contains(&cost));
-        let losses = [
-            blocks.or(smaller),
-            moves,
-            lazy,
-            unless_named(no_flag, Cost::NotRetained),
-            unless_named(no_queue.or(short_queue), Cost::NotQueued),
-            unless_named(qos_0.or(unless_named(qos_1, Cost::Duplicates)), Cost::NotQueued),
-        ];
-        losses.into_iter().flatten().collect()
-    }
-}
-
-fn is_lazy(link: &Link<'_>) -> bool {
-    link.settings.start == StartType::Lazy
 }
 
 fn can_block(system: &System, link: &Link<'_>, hop: &Hop) -> bool {
@@ -168,12 +180,4 @@ fn retains(system: &System, link: &Link<'_>, hop: &Hop) -> bool {
     let receiver = system.nodes.get(hop.to);
     link.keeps_retain_flag(hop.direction)
         && receiver.is_none_or(|node| node.conf.settings.limits.retain_available)
-}
-
-/// A lazy bridge queues its QoS 0 messages, too.
-fn queues(system: &System, link: &Link<'_>, hop: &Hop) -> bool {
-    let sender = system.nodes.get(hop.from);
-    let queues_qos_0 = sender.is_some_and(|node| node.conf.settings.limits.queue_qos0_messages)
-        || hop.direction == Direction::Out && is_lazy(link);
-    (hop.qos > QoS::AtMostOnce || queues_qos_0) && link.has_persistent_session(hop.direction)
 }

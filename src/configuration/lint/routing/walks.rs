@@ -128,7 +128,7 @@ impl Walk {
     }
 
     /// Whether the rule of `hop` has already forwarded the message on its way to that hop.
-    pub(super) fn repeats_rule(&self, hop: &Hop) -> bool {
+    pub(crate) fn repeats_rule(&self, hop: &Hop) -> bool {
         std::iter::successors(self.before(hop), |earlier| self.before(earlier))
             .any(|earlier| earlier.is_by_same_rule(hop))
     }

@@ -3,6 +3,7 @@
 //! A *round* is the [`Hop`]s that take a message once around a loop. Many messages run into the
 //! same loop, so this check picks one example for each set of bridges.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
@@ -45,11 +46,20 @@ fn find(system: &System, found: &mut Findings) {
     let mut loops = Vec::from_iter(loops_by_bridges(&walks));
     loops.sort_by_key(|(_, example)| example.round.len());
     let rules_to_try = if loops.len() == 1 { 3 } else { 1 };
-    let spare = spare_bridges(loops.iter().flat_map(|(_, example)| example.round.iter().copied()));
+    let rounds = loops.iter().flat_map(|(_, example)| example.round.iter().copied());
+    let spare = spare_bridges(rounds, |link| link);
     // A message that goes round is not followed to the end, so it may have more loops on its ways.
-    let spare_of_all = spare_bridges(
-        walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop),
-    );
+    let looping =
+        || walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop);
+    let spare_of_all = spare_bridges(looping(), |link| link);
+    let widths = widths(&walks);
+    let narrow = spare_bridges(looping(), |link| (Reverse(widths[&link]), link));
+    let mut removals = vec![spare];
+    for bridges in [spare_of_all, narrow] {
+        if !removals.contains(&bridges) {
+            removals.push(bridges);
+        }
+    }
     let mut reported = BTreeSet::new();
     for (bridges, Loop { round, both_ways }) in loops {
         // A mesh has many more loops than bridges, so each finding must name a new bridge.
@@ -70,9 +80,8 @@ fn find(system: &System, found: &mut Findings) {
                 Change::without(link, hop.rule, hop.direction)
             }]);
         }
-        found.propose(spare.iter().copied().map(Change::RemoveBridge));
-        if spare != spare_of_all {
-            found.propose(spare_of_all.iter().copied().map(Change::RemoveBridge));
+        for bridges in &removals {
+            found.propose(bridges.iter().copied().map(Change::RemoveBridge));
         }
     }
     if !walks.is_complete
@@ -176,21 +185,34 @@ fn leads_to_itself(round: &[&Hop]) -> bool {
     round.iter().all(|hop| hop.from == hop.to)
 }
 
-/// The bridges between two brokers that earlier bridges have joined already.
-fn spare_bridges<'a>(hops: impl Iterator<Item = &'a Hop>) -> Vec<usize> {
+/// For each bridge, how many of the test messages it takes from the broker where they are published.
+fn widths(walks: &Walks) -> BTreeMap<usize, usize> {
+    let mut widths = BTreeMap::new();
+    for (_, hop) in walks.arrivals() {
+        *widths.entry(hop.link).or_default() += usize::from(hop.previous.is_none());
+    }
+    widths
+}
+
+/// The bridges between two brokers that other bridges, earlier in this `order`, have joined already.
+fn spare_bridges<'a, K: Ord>(
+    hops: impl Iterator<Item = &'a Hop>,
+    order: impl Fn(usize) -> K,
+) -> BTreeSet<usize> {
     let hops = hops.filter(|hop| hop.from != hop.to);
     // A union-find structure: brokers are joined if they have the same root.
     let mut parents = BTreeMap::new();
-    let bridges: BTreeMap<_, _> = hops.map(|hop| (hop.link, [hop.from, hop.to])).collect();
-    let mut spare = Vec::new();
-    for (link, ends) in bridges {
+    let bridges: BTreeMap<_, _> =
+        hops.map(|hop| (order(hop.link), (hop.link, [hop.from, hop.to]))).collect();
+    let mut spare = BTreeSet::new();
+    for (link, ends) in bridges.into_values() {
         let [from_root, to_root] = ends.map(|end| {
             std::iter::successors(Some(end), |broker| parents.get(broker).copied())
                 .last()
                 .unwrap_or(end)
         });
         if from_root == to_root {
-            spare.push(link);
+            spare.insert(link);
         } else {
             parents.insert(from_root, to_root);
         }

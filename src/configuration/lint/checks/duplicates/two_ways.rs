@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
+use crate::lint::routing::Hop;
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -18,7 +20,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    let mut duplicating_rules = BTreeSet::new();
+    // For each rule of a later bridge, the hops of the earlier ways that it duplicates.
+    let mut duplicating_rules: BTreeMap<_, Vec<&Hop>> = BTreeMap::new();
     let mut pairs = Vec::new();
     for walk in walks.all.iter().filter(|walk| walk.loops.is_empty()) {
         let mut arrived = BTreeMap::new();
@@ -29,9 +32,14 @@ fn find(system: &System, found: &mut Findings) {
         {
             let first = *arrived.entry((hop.to, &hop.topic)).or_insert(hop);
             let [first, second] = if first.link < hop.link { [first, hop] } else { [hop, first] };
-            if first.link != second.link && duplicating_rules.insert((second.link, second.rule)) {
+            if first.link == second.link {
+                continue;
+            }
+            let duplicated = duplicating_rules.entry((second.link, second.rule)).or_default();
+            if duplicated.is_empty() {
                 pairs.push((walk, first, second));
             }
+            duplicated.push(first);
         }
     }
     let mut needless_bridges = BTreeSet::new();
@@ -41,8 +49,8 @@ fn find(system: &System, found: &mut Findings) {
         // Such a bridge is removed as a whole: mosquitto does not start with a bridge without
         // rules.
         let count = link.settings.rules.iter().count();
-        let is_whole_bridge =
-            count > 1 && (0..count).all(|rule| duplicating_rules.contains(&(link.number, rule)));
+        let is_whole_bridge = count > 1
+            && (0..count).all(|rule| duplicating_rules.contains_key(&(link.number, rule)));
         if is_whole_bridge && !needless_bridges.insert(link.number) {
             continue;
         }
@@ -59,8 +67,30 @@ fn find(system: &System, found: &mut Findings) {
         if is_whole_bridge {
             found.propose([Change::RemoveBridge(link.number)]);
         }
-        for hop in [second, first] {
-            found.propose([Change::without(&links[hop.link], hop.rule, hop.direction)]);
+        found.propose([Change::without(link, second.rule, second.direction)]);
+        found.propose(without_hops(&links, &duplicating_rules[&(second.link, second.rule)]));
+    }
+}
+
+/// The changes after which no rule makes one of these hops.
+fn without_hops(links: &[Link<'_>], hops: &[&Hop]) -> Vec<Change> {
+    let mut by_link: BTreeMap<usize, BTreeMap<usize, Change>> = BTreeMap::new();
+    for &&Hop { link, rule, direction, .. } in hops {
+        let change = Change::without(&links[link], rule, direction);
+        let known = by_link.entry(link).or_default().entry(rule).or_insert_with(|| change.clone());
+        // The rule must lose both directions.
+        if *known != change {
+            *known = Change::Rule { link, rule, new: None };
         }
     }
+    let mut all = Vec::new();
+    for (link, changes) in by_link {
+        let removed = changes.values().filter(|it| matches!(it, Change::Rule { new: None, .. }));
+        if removed.count() == links[link].rules().count() {
+            all.push(Change::RemoveBridge(link));
+        } else {
+            all.extend(changes.into_values());
+        }
+    }
+    all
 }
