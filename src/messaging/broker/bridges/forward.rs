@@ -36,7 +36,7 @@ impl Broker {
     }
 
     /// The version of MQTT that a bridge uses.
-    pub(super) fn bridge_level(&self, bridge: BridgeNumber) -> ProtocolLevel {
+    pub(in crate::broker) fn bridge_level(&self, bridge: BridgeNumber) -> ProtocolLevel {
         match self.bridge_settings(bridge).level {
             ProtocolLevel::V5 if !self.bridges[bridge.0].accepts_v5 => ProtocolLevel::V311,
             level => level,

@@ -18,6 +18,7 @@ use crate::broker::timers::Timer;
 use crate::broker::{Broker, MessageId, event};
 use crate::defect;
 use crate::defect::Defect;
+use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{ClientId, Message, QoS};
 
 /// The client or bridge that a message came from.
@@ -116,8 +117,12 @@ impl Broker {
     /// Whether `allow_duplicate_messages false` is without effect. [mosquitto 2.1.2, `src/database.c`]
     fn gets_all_copies(&self, copy: &Subscriber, message: &Message) -> bool {
         let is_retained = message.retain && copy.options.retain_as_published;
-        self.settings.limits.has(Difference::FirstSubscription)
-            && (is_retained || self.sessions[copy.session].is_v5)
+        let session = &self.sessions[copy.session];
+        let is_v5 = match session.bridge {
+            Some(bridge) => self.bridge_level(bridge) == ProtocolLevel::V5,
+            None => session.is_v5,
+        };
+        self.settings.limits.has(Difference::FirstSubscription) && (is_retained || is_v5)
     }
 
     /// Delivers a message with the QoS and the retain flag that one subscription asks for.

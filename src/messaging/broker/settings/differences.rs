@@ -74,7 +74,7 @@ differences! {
         "It saves shared subscriptions.";
     FirstSubscription in V2_0 | V2_1 =>
         "With `allow_duplicate_messages false`, a message that matches several subscriptions of a client has the \
-         QoS of the first one. An MQTT 5 client still gets a copy for each subscription.",
+         QoS of the first one. An MQTT 5 client or bridge still gets a copy for each subscription.",
         "It sends one copy, with the highest QoS.";
     NoWillAtTakeover in V2_0 | V2_1 =>
         "When a new connection takes over a client id, mosquitto discards the will of the old connection, if the \
