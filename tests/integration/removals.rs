@@ -6,6 +6,14 @@ use crate::common::answer::{OPEN, answer, assert_says};
 
 const WEBSOCKETS: &str = "listener 1886\nprotocol websockets";
 
+/// What it costs to remove the direct bridge, where the way through `far` is worse or not.
+fn words_of(worse: Option<&str>) -> String {
+    match worse {
+        Some(how) => format!("then `a` reaches `hub` {how}"),
+        None => "then messages to `hub` go through `far`".to_owned(),
+    }
+}
+
 #[test]
 fn of_two_ways_the_one_with_a_second_address_stays() {
     const COST: &str = "no longer uses the second address";
@@ -82,8 +90,7 @@ fn a_way_over_a_third_broker_is_left_with_what_that_broker_loses() {
         // Each other removal would stop messages for `far`, or from there.
         let of_far = format!("connection on\naddress hub:1884\ntopic # out 1\n{of_far}");
         let said = of_three(bridges, of_hub, &of_far, &["check"]);
-        let cost = cost.map(|cost| format!("; then `a` reaches `hub` {cost}")).unwrap_or_default();
-        assert_says(&said, &[&format!("{REMOVES_DIRECT}{cost}\n")], &[]);
+        assert_says(&said, &[&format!("{REMOVES_DIRECT}; {}\n", words_of(cost))], &[]);
     }
 }
 
@@ -269,24 +276,31 @@ fn a_way_that_does_not_connect_hides_no_cost() {
 #[test]
 fn a_way_over_a_third_broker_is_left_with_the_queue_of_that_broker() {
     for (of_edge, of_far, cost) in [
-        ("max_queued_messages 100000", "", Some("with a shorter queue")),
-        ("max_queued_messages 0", "max_queued_messages 5000", Some("with a shorter queue")),
-        ("max_queued_messages 50", "max_queued_messages 5", Some("with a shorter queue")),
+        ("max_queued_messages 100000", "", Some("only over a broker with a shorter queue")),
+        (
+            "max_queued_messages 0",
+            "max_queued_messages 5000",
+            Some("only over a broker with a shorter queue"),
+        ),
+        (
+            "max_queued_messages 50",
+            "max_queued_messages 5",
+            Some("only over a broker with a shorter queue"),
+        ),
         ("max_queued_messages 5", "max_queued_messages 50", None),
-        ("", "max_queued_bytes 9000", Some("with another limit on its queue")),
+        ("", "max_queued_bytes 9000", Some("only over a broker with another limit on its queue")),
         // Twinboard's broker has a long queue for a bridge.
         (
             "max_subscriptions_per_client 100",
             "max_queued_messages 5000",
-            Some("with a shorter queue"),
+            Some("only over a broker with a shorter queue"),
         ),
-        ("", "persistence false", Some("without persistence")),
+        ("", "persistence false", Some("only over a broker without persistence")),
         ("persistence false", "persistence false", None),
-        ("queue_qos0_messages true", "", Some("that does not queue QoS 0")),
+        ("queue_qos0_messages true", "", Some("only over a broker that does not queue QoS 0")),
     ] {
         let said = through_far(of_edge, "", &format!("topic # out 1\n{of_far}"));
-        let cost = cost.map(|cost| format!("; then `a` reaches `hub` only over a broker {cost}"));
-        let advice = format!("begins in ./edge.conf:4{}\n", cost.unwrap_or_default());
+        let advice = format!("begins in ./edge.conf:4; {}\n", words_of(cost));
         assert_says(&said, &[&advice], &[]);
     }
 }
@@ -388,4 +402,63 @@ fn two_fixes_never_remove_both_ways_of_a_message() {
     let down = "connection down\naddress edge:1883\ntopic a in 1\ntopic b in 1\ntopic c in 1";
     let said = of_edge_and_hub("topic a out 1\ntopic b out 1", down, &["check"]);
     assert_says(&said, &["fix: remove line 6", "fix: remove line 7"], &["first correct"]);
+}
+
+/// The answer for a hub and two edges, each with these bridges.
+fn of_hub_and_edges(of_hub: &str, [of_east, of_west]: [&str; 2]) -> String {
+    let [east, hub, west] = [of_east, of_hub, of_west].map(|bridges| format!("{OPEN}{bridges}\n"));
+    answer(&[("east.conf", &east), ("hub.conf", &hub), ("west.conf", &west)], &["check"])
+}
+
+#[test]
+fn a_loop_between_two_edges_is_not_broken_at_their_bridges_to_the_hub() {
+    let edge = |other| {
+        format!(
+            "connection up\naddress hub\ntopic sensors/# out 1\ntopic cmd/# in 1\n\
+             connection side\naddress {other}\ntopic sensors/# out 1"
+        )
+    };
+    let said = of_hub_and_edges("", [&edge("west"), &edge("east")]);
+    let advice = "fix: remove the bridge that begins in line 7; then messages on topics such as \
+                  `sensors` no longer get from `west` to `east`; then `check` also reports `two-ways`";
+    assert_says(&said, &[advice], &[]);
+}
+
+#[test]
+fn the_example_of_what_stops_is_not_the_message_that_loops() {
+    let down = |edge| format!("connection to_{edge}\naddress {edge}\ntopic # out 1\n");
+    let up = "connection up\naddress hub\ntopic sensors/# out 1";
+    let said = of_hub_and_edges(&(down("east") + &down("west")), [up, up]);
+    assert_says(
+        &said,
+        &["then, for example, messages on topics such as `x` no longer get from `hub`"],
+        &[],
+    );
+}
+
+/// Mosquitto 2.0.11, 2.0.21 and 2.1 send two copies with MQTT 5, and of a retained message.
+#[test]
+fn one_copy_is_advised_only_where_mosquitto_sends_one() {
+    const OPTION: &str = "add `allow_duplicate_messages false`";
+    for direction in ["out", "in"] {
+        let rules = format!("topic a/+ {direction} 1\ntopic +/b {direction} 1");
+        let said = of_edge_and_hub(&rules, "", &["check"]);
+        assert_says(&said, &[OPTION, "; retained messages can still go twice"], &[]);
+        let with_mqtt_5 = format!("{rules}\nbridge_protocol_version mqttv50");
+        assert_says(&of_edge_and_hub(&with_mqtt_5, "", &["check"]), &["[overlap]"], &[OPTION]);
+    }
+}
+
+#[test]
+fn the_topics_that_a_loop_makes_are_no_cost() {
+    let down = "connection down\naddress edge:1883\ntopic # out 1";
+    let said = of_edge_and_hub("topic # out 1 \"\" x/", down, &["check"]);
+    assert_says(&said, &["[loop]", "no longer get from `hub` to `edge`\n"], &[]);
+}
+
+#[test]
+fn a_removal_does_not_wait_for_a_fix_that_only_joins_two_rules() {
+    let down = "connection down\naddress edge:1883\ntopic s/# in 1";
+    let said = of_edge_and_hub("topic s/# out 1\ntopic s/alarm/# out 2", down, &["check"]);
+    assert_says(&said, &["[shadowed]", "[two-ways]"], &["first correct"]);
 }

@@ -132,7 +132,7 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "overlap",
             "topic a/+ out 1\ntopic +/b out 1",
             String::new(),
-            "add `allow_duplicate_messages false` to a.conf",
+            "add `allow_duplicate_messages false` to a.conf; retained messages can still go twice",
         ),
         (
             "dead-rule",

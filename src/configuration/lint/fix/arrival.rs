@@ -30,6 +30,8 @@ impl Route<'_> {
 #[derive(Clone)]
 pub(super) struct Arrival<'a> {
     pub route: Route<'a>,
+    /// Whether another copy of the message goes round a loop.
+    pub meets_loop: bool,
     /// Its hops with their bridges, the last one first.
     way: Vec<(&'a Link<'a>, &'a Hop)>,
 }
@@ -45,7 +47,8 @@ impl<'a> Arrival<'a> {
             }
             let route =
                 Route { from: walk.site, topic: &walk.topic, to: last.to, arrives_as: &last.topic };
-            all.push(Self { route, way: hops.map(|hop| (&links[hop.link], hop)).collect() });
+            let way = hops.map(|hop| (&links[hop.link], hop)).collect();
+            all.push(Self { route, meets_loop: !walk.loops.is_empty(), way });
         }
         all
     }

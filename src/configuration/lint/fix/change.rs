@@ -407,6 +407,11 @@ impl Change {
             Self::Bridge(_, BridgeOption::RoundRobin) => Some(Cost::NoReturn),
             Self::ClientId(..) => Some(Cost::OneMachine),
             Self::Broker(_, BrokerOption::UsualQueue) => Some(Cost::Memory),
+            Self::Broker(node, BrokerOption::OneCopy)
+                if system.nodes[*node].conf.settings.limits.like_mosquitto =>
+            {
+                Some(Cost::RetainedTwice)
+            }
             Self::Broker(_, BrokerOption::NoInflightLimit) => Some(Cost::NoInflightLimit),
             Self::Bridge(link, BridgeOption::LocalState)
                 if inflight::has_qos_2(links[*link].settings, Direction::Out)

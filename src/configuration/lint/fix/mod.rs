@@ -17,6 +17,7 @@
 mod arrival;
 pub(super) mod baseline;
 mod change;
+mod cost;
 mod edit;
 mod old_session;
 mod onward;
@@ -31,17 +32,15 @@ pub(super) mod verify;
 mod worse_way;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
-use twinboard_messaging::mqtt::Topic;
 
 use self::arrival::Ends;
+use self::cost::Cost;
 use self::preview::NewFindings;
 use self::safety::Risk;
-use self::worse_way::RemainingWay;
 use super::system::{Link, System};
 use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;
@@ -94,116 +93,6 @@ pub enum Proof {
     ChangesAccess,
     /// `check --fix` must not change one of the files.
     FileRisk,
-}
-
-/// What gets worse with a fix, the mildest first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Cost {
-    Memory,
-    /// The bridge has a fixed client id.
-    OneMachine,
-    /// A rule no longer has QoS 0.
-    Bursts,
-    NotRetained,
-    /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
-    NeedsMosquitto,
-    /// The remote broker is not in the files, and may refuse retained messages.
-    NeedsRetain,
-    NoReturn,
-    NoInflightLimit,
-    /// A bridge keeps QoS 2, and no longer sends its state.
-    Qos2WithoutState,
-    /// A route is gone whose bridges may never have connected.
-    NoRule {
-        topic: Topic,
-        from: String,
-        to: String,
-    },
-    /// A message still reaches a broker, but its best way there is gone.
-    WorseWay(RemainingWay),
-    /// A rule has QoS 1 in place of QoS 2.
-    Duplicates,
-    NotQueued,
-    /// The remaining way of a message has a bridge that may not be connected when it is needed.
-    UnreliableWay(RemainingWay),
-    /// A lazy bridge loses some of the messages that make it connect.
-    ConnectsLess(String),
-    /// A topic no longer goes over this bridge, which has a second address.
-    NoSecondAddress(Topic, String),
-    /// A bridge is removed whose state somebody reads, on this topic.
-    StateStaysDown(Topic),
-    NoBridgeState,
-    NoStateAtAll,
-    /// Each remaining way of a message has a bridge that may never connect.
-    BrokenWay(RemainingWay),
-    /// A message no longer reaches a broker under this topic.
-    Renames {
-        topic: Topic,
-        to: String,
-    },
-    /// A topic of one broker no longer reaches another one.
-    Stops {
-        topic: Topic,
-        from: String,
-        to: String,
-    },
-}
-
-impl fmt::Display for Cost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Memory => f.write_str("that needs more memory"),
-            Self::OneMachine => f.write_str(
-                "each machine with this file needs an id of its own, and what is queued under \
-                 the old id is lost",
-            ),
-            Self::Bursts => f.write_str("then a burst can fill the queue"),
-            Self::NotRetained => f.write_str("then its messages arrive without the retain flag"),
-            Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
-            Self::NeedsMosquitto => f.write_str(
-                "do that only if the remote broker is mosquitto, because others may then refuse \
-                 the bridge. With those, forward each topic only from its publisher's broker",
-            ),
-            Self::NeedsRetain => f.write_str("the remote broker must accept retained messages"),
-            Self::NoReturn => f.write_str("then the bridge stays at any address that works"),
-            Self::NoInflightLimit => f.write_str(
-                "any further broker that gets QoS 2 from there over a bridge needs that line, \
-                 too. If you cannot change a broker, use QoS 1, or see `--explain burst`",
-            ),
-            Self::Qos2WithoutState => f.write_str(
-                "then the remote broker no longer gets the state of the bridge. If a program \
-                 reads that, or with mosquitto 2.0.11, use QoS 1, or see `--explain burst`",
-            ),
-            Self::Duplicates => {
-                f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
-            }
-            Self::WorseWay(way) | Self::UnreliableWay(way) | Self::BrokenWay(way) => way.fmt(f),
-            Self::NoRule { topic, from, to } => {
-                write!(f, "then no rule brings `{topic}` from `{from}` to `{to}`")
-            }
-            Self::ConnectsLess(bridge) => {
-                write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
-            }
-            Self::NoSecondAddress(topic, bridge) => {
-                write!(f, "then `{topic}` no longer uses the second address of bridge `{bridge}`")
-            }
-            Self::StateStaysDown(topic) => write!(f, "then its state on `{topic}` stays 0"),
-            Self::NoStateAtAll => f.write_str(
-                "then no broker gets the state of the bridge; `notifications_local_only true` \
-                 keeps it for local programs",
-            ),
-            Self::NoBridgeState => {
-                f.write_str("then the remote broker no longer gets the state of the bridge")
-            }
-            Self::Renames { topic, to } => {
-                write!(f, "then messages no longer arrive at `{to}` under topics such as `{topic}`")
-            }
-            Self::Stops { topic, from, to } => write!(
-                f,
-                "then messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
-            ),
-        }
-    }
 }
 
 /// The configurations that changes have made, by the numbers of their brokers.
@@ -305,41 +194,6 @@ impl Fix {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
         let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
         Self { edits, changes, ..Self::default() }
-    }
-
-    /// Of two fixes, the one with the lower rank is better.
-    pub(super) fn rank(&self) -> u8 {
-        match self.costs.last() {
-            None
-            | Some(
-                Cost::Memory
-                | Cost::OneMachine
-                | Cost::Bursts
-                | Cost::NotRetained
-                | Cost::NeedsMosquitto
-                | Cost::NeedsRetain
-                | Cost::NoReturn
-                | Cost::NoInflightLimit,
-            ) => 0,
-            Some(
-                Cost::Qos2WithoutState
-                | Cost::NoRule { .. }
-                | Cost::WorseWay(_)
-                | Cost::Duplicates
-                | Cost::NotQueued,
-            ) => 1,
-            Some(
-                Cost::UnreliableWay(_)
-                | Cost::ConnectsLess(_)
-                | Cost::NoSecondAddress(..)
-                | Cost::StateStaysDown(_)
-                | Cost::NoBridgeState
-                | Cost::NoStateAtAll,
-            ) => 2,
-            Some(Cost::BrokenWay(_)) => 3,
-            Some(Cost::Renames { .. }) => 4,
-            Some(Cost::Stops { .. }) => 5,
-        }
     }
 
     /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.

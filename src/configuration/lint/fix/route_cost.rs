@@ -82,9 +82,13 @@ impl<'a> Comparison<'a> {
         let (renamed, stopped): (Vec<Route<'_>>, Vec<_>) =
             in_use.iter().partition(|route| reached.contains(&route.ends()));
         let mut costs = Vec::new();
-        if let Some(route) = stopped.first() {
+        // The reader knows that a looping message must stop somewhere, so another one says more.
+        let looping = self.before.iter().filter(|arrival| arrival.meets_loop);
+        let looping: BTreeSet<_> = looping.map(|arrival| arrival.route).collect();
+        if let Some(route) = stopped.iter().min_by_key(|route| looping.contains(route)) {
+            let pairs: BTreeSet<_> = stopped.iter().map(|route| (route.from, route.to)).collect();
             let (from, to) = (self.name(route.from), self.name(route.to));
-            costs.push(Cost::Stops { topic: route.topic.clone(), from, to });
+            costs.push(Cost::Stops { pairs: pairs.len(), topic: route.topic.clone(), from, to });
         } else if let Some(route) = lost.difference(in_use).next() {
             let (from, to) = (self.name(route.from), self.name(route.to));
             costs.push(Cost::NoRule { topic: route.arrives_as.clone(), from, to });

@@ -1,12 +1,13 @@
 //! Verifies the changes that a check proposes: applies them to a copy of the system, and runs all
 //! checks again.
 //!
-//! The changes are a fix if their finding is gone, and no new one has appeared. If each proposal
-//! brings a new finding, the first that helps is only advised, and names what it brings.
+//! The changes are a fix if their finding is gone, and no new one has appeared. If the best proposal
+//! brings a new finding, it is only advised, and names what it brings.
 
 use std::collections::BTreeSet;
 
 use super::baseline::Baseline;
+use super::cost::Rank;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
 use super::{Advised, Change, Fix, first_correct, side_effects, source};
@@ -152,16 +153,15 @@ impl Baseline<'_> {
         let readable = proposals
             .iter()
             .filter(|changes| Change::are_readable(changes, self.system, &self.links));
-        let rank = |fix: &Fix| if fix.is_only_advice { u8::MAX } else { fix.rank() };
         let mut best: Option<Fix> = None;
         for changes in readable.take(*tries_left) {
             *tries_left -= 1;
             let Some(fix) = self.verify(finding, changes) else { continue };
             // No other proposal can be better.
-            if rank(&fix) == 0 {
+            if fix.rank() == Rank::default() {
                 return Some(fix);
             }
-            if best.as_ref().is_none_or(|best| rank(&fix) < rank(best)) {
+            if best.as_ref().is_none_or(|best| fix.rank() < best.rank()) {
                 best = Some(fix);
             }
         }

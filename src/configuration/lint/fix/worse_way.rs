@@ -7,13 +7,14 @@ use std::fmt;
 use twinboard_messaging::broker::settings::StartType;
 use twinboard_messaging::mqtt::{QoS, Topic};
 
+use super::Fix;
 use super::arrival::{Arrival, Route, routes_with_less};
+use super::cost::{Cost, then};
 use super::queueing::{makes_connect, queue_length, queues};
 use super::route_cost::Comparison;
 use super::safety::Risk;
 use super::side_effects::has_tight_queue;
 use super::size_limits::SizeLimits;
-use super::{Cost, Fix};
 use crate::lint::routing::Hop;
 use crate::lint::system::{Link, System};
 
@@ -29,7 +30,7 @@ pub(super) struct RemainingWay {
 
 impl fmt::Display for RemainingWay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let then = if self.is_example { "then, for example," } else { "then" };
+        let then = then(self.is_example);
         write!(f, "{then} `{}` reaches `{}` {}", self.topic, self.to, self.how.join(", and "))
     }
 }
@@ -66,9 +67,25 @@ impl<'a> Comparison<'a> {
                 !link.is_lazy() || makes_connect(fixed, link, hop.direction, hop.qos)
             });
         let worse = self.lost_qualities(fix, &waits);
-        let broken = self.examples(vec![fails, never]).map(Cost::BrokenWay);
-        let unreliable = self.examples(vec![once, waits]).map(Cost::UnreliableWay);
-        broken.chain(unreliable).chain(self.examples(worse).map(Cost::WorseWay)).collect()
+        let detour = self.detour(worse.iter().chain([&once, &waits]));
+
+        let mut costs: Vec<_> = self.examples(vec![fails, never]).map(Cost::BrokenWay).collect();
+        costs.extend(self.examples(vec![once, waits]).map(Cost::UnreliableWay));
+        costs.extend(self.examples(worse).map(Cost::WorseWay));
+        costs.extend(detour);
+        costs
+    }
+
+    /// Finds a route that has lost its direct way. One with a `named` loss needs no more words.
+    fn detour<'b>(&self, named: impl Iterator<Item = &'b LostQuality<'b>>) -> Option<Cost> {
+        let is_direct = |_: &Link<'_>, hop: &Hop| hop.previous.is_none();
+        let indirect = routes_with_less(is_direct, &self.before, &self.after);
+        let named: BTreeSet<_> = named.flat_map(|loss| &loss.routes).collect();
+        let mut arrivals = self.after.iter();
+        let arrival =
+            arrivals.find(|it| indirect.contains(&it.route) && !named.contains(&it.route))?;
+        let hop = arrival.last_hop();
+        Some(Cost::Detour { to: self.name(hop.to), through: self.name(hop.from) })
     }
 
     /// Where a route has had a way that connects, its other ways have no quality to lose or to keep.

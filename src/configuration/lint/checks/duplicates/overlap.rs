@@ -17,7 +17,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
           direction matches two subscriptions of one client, and is sent twice. QoS 2 does not \
           prevent this: these are two deliveries, each exactly once. It happens if \
           `allow_duplicate_messages` is true, which is the default here and in mosquitto 2.1. \
-          Mosquitto 2.0 sends one copy by default. The first rule with a prefix renames all copies.",
+          In mosquitto, it always happens with MQTT 5 and to retained messages. The first rule \
+          with a prefix renames all copies.",
     find,
 };
 

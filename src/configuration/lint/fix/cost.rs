@@ -1,0 +1,205 @@
+//! What gets worse with a fix, the words for that, and which of two fixes is the better one.
+
+use std::fmt;
+
+use twinboard_messaging::mqtt::Topic;
+
+use super::Fix;
+use super::preview::NewFindings;
+use super::worse_way::RemainingWay;
+
+/// What gets worse with a fix, the mildest first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cost {
+    Memory,
+    /// Mosquitto ignores `allow_duplicate_messages false` for them.
+    RetainedTwice,
+    /// The bridge has a fixed client id.
+    OneMachine,
+    /// A rule no longer has QoS 0.
+    Bursts,
+    NotRetained,
+    /// The remote broker is not in the files, and may refuse a bridge that says that it is one.
+    NeedsMosquitto,
+    /// The remote broker is not in the files, and may refuse retained messages.
+    NeedsRetain,
+    NoReturn,
+    NoInflightLimit,
+    /// A message has lost its direct way to a broker, and nothing else.
+    Detour {
+        to: String,
+        through: String,
+    },
+    /// A bridge keeps QoS 2, and no longer sends its state.
+    Qos2WithoutState,
+    /// A route is gone whose bridges may never have connected.
+    NoRule {
+        topic: Topic,
+        from: String,
+        to: String,
+    },
+    /// A message still reaches a broker, but its best way there is gone.
+    WorseWay(RemainingWay),
+    /// A rule has QoS 1 in place of QoS 2.
+    Duplicates,
+    NotQueued,
+    /// The remaining way of a message has a bridge that may not be connected when it is needed.
+    UnreliableWay(RemainingWay),
+    /// A lazy bridge loses some of the messages that make it connect.
+    ConnectsLess(String),
+    /// A topic no longer goes over this bridge, which has a second address.
+    NoSecondAddress(Topic, String),
+    /// A bridge is removed whose state somebody reads, on this topic.
+    StateStaysDown(Topic),
+    NoBridgeState,
+    NoStateAtAll,
+    /// Each remaining way of a message has a bridge that may never connect.
+    BrokenWay(RemainingWay),
+    /// A message no longer reaches a broker under this topic.
+    Renames {
+        topic: Topic,
+        to: String,
+    },
+    /// A topic of one broker no longer reaches another one.
+    Stops {
+        /// How many pairs of a publishing and a receiving broker lose messages.
+        pairs: usize,
+        topic: Topic,
+        from: String,
+        to: String,
+    },
+}
+
+impl fmt::Display for Cost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Memory => f.write_str("that needs more memory"),
+            Self::RetainedTwice => f.write_str("retained messages can still go twice"),
+            Self::OneMachine => f.write_str(
+                "each machine with this file needs an id of its own, and what is queued under \
+                 the old id is lost",
+            ),
+            Self::Bursts => f.write_str("then a burst can fill the queue"),
+            Self::NotRetained => f.write_str("then its messages arrive without the retain flag"),
+            Self::NotQueued => f.write_str("then its messages are not queued during a cut"),
+            Self::NeedsMosquitto => f.write_str(
+                "do that only if the remote broker is mosquitto, because others may then refuse \
+                 the bridge. With those, forward each topic only from its publisher's broker",
+            ),
+            Self::NeedsRetain => f.write_str("the remote broker must accept retained messages"),
+            Self::NoReturn => f.write_str("then the bridge stays at any address that works"),
+            Self::NoInflightLimit => f.write_str(
+                "any further broker that gets QoS 2 from there over a bridge needs that line, \
+                 too. If you cannot change a broker, use QoS 1, or see `--explain burst`",
+            ),
+            Self::Qos2WithoutState => f.write_str(
+                "then the remote broker no longer gets the state of the bridge. If a program \
+                 reads that, or with mosquitto 2.0.11, use QoS 1, or see `--explain burst`",
+            ),
+            Self::Duplicates => {
+                f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
+            }
+            Self::WorseWay(way) | Self::UnreliableWay(way) | Self::BrokenWay(way) => way.fmt(f),
+            Self::NoRule { topic, from, to } => {
+                write!(f, "then no rule brings `{topic}` from `{from}` to `{to}`")
+            }
+            Self::Detour { to, through } => {
+                write!(f, "then messages to `{to}` go through `{through}`")
+            }
+            Self::ConnectsLess(bridge) => {
+                write!(f, "then the lazy bridge `{bridge}` connects less often, or never")
+            }
+            Self::NoSecondAddress(topic, bridge) => {
+                write!(f, "then `{topic}` no longer uses the second address of bridge `{bridge}`")
+            }
+            Self::StateStaysDown(topic) => write!(f, "then its state on `{topic}` stays 0"),
+            Self::NoStateAtAll => f.write_str(
+                "then no broker gets the state of the bridge; `notifications_local_only true` \
+                 keeps it for local programs",
+            ),
+            Self::NoBridgeState => {
+                f.write_str("then the remote broker no longer gets the state of the bridge")
+            }
+            Self::Renames { topic, to } => {
+                write!(f, "then messages no longer arrive at `{to}` under topics such as `{topic}`")
+            }
+            Self::Stops { pairs, topic, from, to } => {
+                let then = then(*pairs > 1);
+                write!(
+                    f,
+                    "{then} messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
+                )
+            }
+        }
+    }
+}
+
+/// How a cost begins. It is an example if other brokers than the named ones have it, too.
+pub(super) fn then(is_example: bool) -> &'static str {
+    if is_example { "then, for example," } else { "then" }
+}
+
+/// What speaks against a fix, the weightiest first. The default is that of a perfect fix.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::lint) struct Rank {
+    /// It brings another finding than a second way of a message.
+    brings_worse: bool,
+    stopped_pairs: usize,
+    brings_finding: bool,
+    drawback: u8,
+}
+
+impl Fix {
+    /// Of two fixes for one finding, the one with the lower rank is better.
+    pub(in crate::lint) fn rank(&self) -> Rank {
+        // A duplicate is a smaller harm than a message that no longer arrives.
+        let NewFindings { mistakes, losses } = &self.new_findings;
+        let only_duplicates = losses.is_empty() && mistakes.iter().all(|id| *id == "two-ways");
+        let stopped_pairs = match self.costs.last() {
+            Some(Cost::Stops { pairs, .. }) => *pairs,
+            _ => 0,
+        };
+        Rank {
+            brings_worse: self.is_only_advice && !only_duplicates,
+            stopped_pairs,
+            brings_finding: self.is_only_advice,
+            drawback: self.drawback(),
+        }
+    }
+
+    /// How bad its worst cost is.
+    fn drawback(&self) -> u8 {
+        match self.costs.last() {
+            None
+            | Some(
+                Cost::Memory
+                | Cost::RetainedTwice
+                | Cost::OneMachine
+                | Cost::Bursts
+                | Cost::NotRetained
+                | Cost::NeedsMosquitto
+                | Cost::NeedsRetain
+                | Cost::NoReturn
+                | Cost::NoInflightLimit,
+            ) => 0,
+            Some(Cost::Detour { .. }) => 1,
+            Some(
+                Cost::Qos2WithoutState
+                | Cost::NoRule { .. }
+                | Cost::WorseWay(_)
+                | Cost::Duplicates
+                | Cost::NotQueued,
+            ) => 2,
+            Some(
+                Cost::UnreliableWay(_)
+                | Cost::ConnectsLess(_)
+                | Cost::NoSecondAddress(..)
+                | Cost::StateStaysDown(_)
+                | Cost::NoBridgeState
+                | Cost::NoStateAtAll,
+            ) => 3,
+            Some(Cost::BrokenWay(_)) => 4,
+            Some(Cost::Renames { .. } | Cost::Stops { .. }) => 5,
+        }
+    }
+}
