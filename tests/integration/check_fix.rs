@@ -92,7 +92,7 @@ fn a_kind_of_fix_that_can_do_harm_is_only_advice() {
     for (of_bridge, of_hub, reason) in [
         (
             "topic t out 1",
-            "connection back\naddress localhost:1883\ntopic t out 1",
+            "connection back\naddress localhost:1883\ntopic t in 1",
             "deletes a line",
         ),
         ("topic a/# out 1 \"\" urgent/\ntopic # out 1 \"\" site/", "", "under which topics"),

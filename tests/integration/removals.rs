@@ -4,6 +4,8 @@
 use crate::advice::{of_edge_and_hub, of_three};
 use crate::common::answer::{OPEN, answer, assert_says};
 
+/// Such a bridge gets back what it sends, so it cannot take over the other direction.
+const ONE_WAY: &str = "try_private false";
 const WEBSOCKETS: &str = "listener 1886\nprotocol websockets";
 
 /// What it costs to remove the direct bridge, where the way through `far` is worse or not.
@@ -415,7 +417,7 @@ fn a_loop_between_two_edges_is_not_broken_at_their_bridges_to_the_hub() {
     let edge = |other| {
         format!(
             "connection up\naddress hub\ntopic sensors/# out 1\ntopic cmd/# in 1\n\
-             connection side\naddress {other}\ntopic sensors/# out 1"
+             connection side\naddress {other}\ntopic sensors/# out 1\n{ONE_WAY}"
         )
     };
     let said = of_hub_and_edges("", [&edge("west"), &edge("east")]);
@@ -426,8 +428,8 @@ fn a_loop_between_two_edges_is_not_broken_at_their_bridges_to_the_hub() {
 
 #[test]
 fn the_example_of_what_stops_is_not_the_message_that_loops() {
-    let down = |edge| format!("connection to_{edge}\naddress {edge}\ntopic # out 1\n");
-    let up = "connection up\naddress hub\ntopic sensors/# out 1";
+    let down = |edge| format!("connection to_{edge}\naddress {edge}\ntopic # out 1\n{ONE_WAY}\n");
+    let up = &format!("connection up\naddress hub\ntopic sensors/# out 1\n{ONE_WAY}");
     let said = of_hub_and_edges(&(down("east") + &down("west")), [up, up]);
     assert_says(
         &said,
@@ -451,8 +453,8 @@ fn one_copy_is_advised_only_where_mosquitto_sends_one() {
 
 #[test]
 fn the_topics_that_a_loop_makes_are_no_cost() {
-    let down = "connection down\naddress edge:1883\ntopic # out 1";
-    let said = of_edge_and_hub("topic # out 1 \"\" x/", down, &["check"]);
+    let down = format!("connection down\naddress edge:1883\ntopic # out 1\n{ONE_WAY}");
+    let said = of_edge_and_hub(&format!("topic # out 1 \"\" x/\n{ONE_WAY}"), &down, &["check"]);
     assert_says(&said, &["[loop]", "no longer get from `hub` to `edge`\n"], &[]);
 }
 
@@ -461,4 +463,41 @@ fn a_removal_does_not_wait_for_a_fix_that_only_joins_two_rules() {
     let down = "connection down\naddress edge:1883\ntopic s/# in 1";
     let said = of_edge_and_hub("topic s/# out 1\ntopic s/alarm/# out 2", down, &["check"]);
     assert_says(&said, &["[shadowed]", "[two-ways]"], &["first correct"]);
+}
+
+#[test]
+fn two_bridges_that_make_a_loop_become_one_that_forwards_the_same() {
+    let down = |rules| format!("connection down\naddress edge:1883\n{rules}");
+    for (up, of_hub, rule) in [
+        ("topic # out 1", down("topic # out 1"), "write `topic # both 1`"),
+        ("topic # out 1", down("topic cmd/# out 2"), "add `topic cmd/# in 2`"),
+        ("topic # out 1 \"\" e/", down("topic # out 1 e/ \"\""), "write `topic # both 1 \"\" e/`"),
+        (
+            "topic sensors/# out 1\ntopic cmd/# in 1",
+            down("topic # in 1"),
+            "add `topic cmd/# out 1`",
+        ),
+        (
+            "topic sensors/# out 1\nconnection two\naddress hub:1884\ntopic # in 1",
+            String::new(),
+            "add `topic # in 1`",
+        ),
+    ] {
+        let said = of_edge_and_hub(up, &of_hub, &["check"]);
+        assert_says(&said, &["[loop]", "remove the bridge that", rule], &["no longer"]);
+    }
+}
+
+#[test]
+fn a_bridge_takes_no_rules_that_it_may_forward_differently() {
+    for (of_up, of_down) in [
+        (" \"\" e/", ""),
+        ("", "acl_file /etc/mosquitto/rights"),
+        ("", "plugin /usr/lib/mosquitto_dynamic_security.so"),
+        ("", "bridge_tls_use_os_certs true"),
+    ] {
+        let down = format!("connection down\naddress edge:1883\ntopic # out 1\n{of_down}");
+        let said = of_edge_and_hub(&format!("topic # out 1{of_up}"), &down, &["check"]);
+        assert_says(&said, &["[loop]", "fix: remove the bridge that"], &["`topic "]);
+    }
 }

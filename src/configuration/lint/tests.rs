@@ -79,7 +79,8 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "loop",
             "topic t out 1",
             back("topic t out 1\ntopic u out 1"),
-            "remove line 7; then messages on topics such as `t` no longer get from `b` to `a`",
+            "write `topic t both 1` in a.conf:7, and add `topic u in 1` below line 7, and \
+             remove the bridge that begins in b.conf:5",
         ),
         (
             "loop",

@@ -19,6 +19,7 @@ pub(super) mod baseline;
 mod change;
 mod cost;
 mod edit;
+pub(super) mod merge;
 mod old_session;
 mod onward;
 pub(super) mod preview;

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
+use crate::lint::fix::merge::moved_rules;
 use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
@@ -47,19 +48,7 @@ fn find(system: &System, found: &mut Findings) {
     loops.sort_by_key(|(_, example)| example.round.len());
     let rules_to_try = if loops.len() == 1 { 3 } else { 1 };
     let rounds = loops.iter().flat_map(|(_, example)| example.round.iter().copied());
-    let spare = spare_bridges(rounds, |link| link);
-    // A message that goes round is not followed to the end, so it may have more loops on its ways.
-    let looping =
-        || walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop);
-    let spare_of_all = spare_bridges(looping(), |link| link);
-    let widths = widths(&walks);
-    let narrow = spare_bridges(looping(), |link| (Reverse(widths[&link]), link));
-    let mut removals = vec![spare];
-    for bridges in [spare_of_all, narrow] {
-        if !removals.contains(&bridges) {
-            removals.push(bridges);
-        }
-    }
+    let for_all_loops = removals(system, &walks, &links, rounds);
     let mut reported = BTreeSet::new();
     for (bridges, Loop { round, both_ways }) in loops {
         // A mesh has many more loops than bridges, so each finding must name a new bridge.
@@ -80,8 +69,8 @@ fn find(system: &System, found: &mut Findings) {
                 Change::without(link, hop.rule, hop.direction)
             }]);
         }
-        for bridges in &removals {
-            found.propose(bridges.iter().copied().map(Change::RemoveBridge));
+        for changes in &for_all_loops {
+            found.propose(changes.iter().cloned());
         }
     }
     if !walks.is_complete
@@ -183,6 +172,35 @@ fn report(
 
 fn leads_to_itself(round: &[&Hop]) -> bool {
     round.iter().all(|hop| hop.from == hop.to)
+}
+
+/// The proposals that remove whole bridges, and may so end all loops. `rounds` are the hops of the loops.
+fn removals<'a>(
+    system: &System,
+    walks: &Walks,
+    links: &[Link<'_>],
+    rounds: impl Iterator<Item = &'a Hop>,
+) -> Vec<Vec<Change>> {
+    // A message that goes round is not followed to the end, so it may have more loops on its ways.
+    let looping =
+        || walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop);
+    let widths = widths(walks);
+    let choices = [
+        spare_bridges(rounds, |link| link),
+        spare_bridges(looping(), |link| link),
+        spare_bridges(looping(), |link| (Reverse(widths[&link]), link)),
+    ];
+    let removal = |spare: &BTreeSet<usize>| -> Vec<_> {
+        spare.iter().copied().map(Change::RemoveBridge).collect()
+    };
+    let merger = |spare| [removal(spare), moved_rules(system, links, spare)].concat();
+    let mut all = Vec::new();
+    for changes in choices.iter().map(removal).chain(choices.iter().map(merger)) {
+        if !all.contains(&changes) {
+            all.push(changes);
+        }
+    }
+    all
 }
 
 /// For each bridge, how many of the test messages it takes from the broker where they are published.
