@@ -51,7 +51,9 @@ pub use self::cable::switchboard::{Ownership, ProgramRoute, Switchboard};
 pub use self::http::server::AnswerHandler;
 #[doc(hidden)]
 pub use self::text::hold::TextHold;
-pub use self::transport::bind::{BindError, PAGE_PORT, PortOwner, bind, page_address};
+pub use self::transport::bind::{
+    BindError, PAGE_PORT, PortOwner, bind, close_listener, page_address,
+};
 pub use self::transport::dial::Route;
 pub use self::transport::query::QueryClient;
 #[doc(hidden)]

@@ -164,7 +164,7 @@ impl PublicPorts {
 
     /// Frees the ports that were reserved for a first start.
     pub(crate) fn release(&mut self) {
-        self.reserved.clear();
+        self.reserved.drain(..).for_each(net::close_listener);
     }
 }
 

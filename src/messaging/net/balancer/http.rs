@@ -21,6 +21,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::net::balancer::BalancerState;
 
 use crate::balancer::{Check, Health};
+use crate::net::transport::bind::PortGuard;
 
 /// Answers requests on an open listener, in the current tokio runtime. (axum is a part of rumqttd,
 /// too, so it makes the program no larger.)
@@ -34,8 +35,10 @@ pub(in crate::net) fn serve(
         .route("/metrics", get(metrics))
         .with_state(state);
     listener.set_nonblocking(true)?;
+    let guard = PortGuard(listener.try_clone()?);
     let listener = tokio::net::TcpListener::from_std(listener)?;
     Ok(async move {
+        let _guard = guard;
         if let Err(error) = axum::serve(listener, router).await {
             tracing::warn!(%error, "HTTP requests are not answered any more");
         }

@@ -6,7 +6,7 @@
 //! client's socket stays in the state SYN-SENT, which `/proc/net` shows. Then the listener is
 //! closed, and the system refuses the client's second SYN.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::shared_cable::SharedCable;
-use crate::net::transport::bind::{BindError, bind_deaf};
+use crate::net::transport::bind::{BindError, PortGuard, bind_deaf};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The ports that are being watched. Dropping this frees them at once.
 pub struct ClosedPorts {
-    listeners: Arc<Mutex<Vec<TcpListener>>>,
+    listeners: Arc<Mutex<Vec<PortGuard>>>,
     task: JoinHandle<()>,
 }
 
@@ -36,8 +36,8 @@ impl ClosedPorts {
         cable: SharedCable,
     ) -> Result<Self, BindError> {
         let ports: Vec<_> = addresses.clone().map(|address| address.port()).collect();
-        let listeners =
-            Arc::new(Mutex::new(addresses.map(bind_deaf).collect::<Result<Vec<_>, _>>()?));
+        let listeners = addresses.map(|address| bind_deaf(address).map(PortGuard));
+        let listeners = Arc::new(Mutex::new(listeners.collect::<Result<Vec<_>, _>>()?));
         let open = Arc::clone(&listeners);
         let task = tokio::spawn(async move {
             while !is_dialled(&ports) {

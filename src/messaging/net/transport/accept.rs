@@ -11,6 +11,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
 
+use super::bind::PortGuard;
 use crate::net::join::resume_panic;
 
 /// The pause after an error such as too many open files. Connections that end free resources.
@@ -34,10 +35,11 @@ impl Server {
     ) -> io::Result<Self> {
         let address = listener.local_addr()?;
         listener.set_nonblocking(true)?;
+        let guard = PortGuard(listener.try_clone()?);
         let listener = TcpListener::from_std(listener)?;
         let (stop, stopped) = oneshot::channel();
         let stop_listening = watch::Sender::new(false);
-        let task = serve(listener, name, handle, stop_listening.subscribe(), stopped);
+        let task = serve(listener, guard, name, handle, stop_listening.subscribe(), stopped);
         Ok(Self { address, stop_listening, stop, task: tokio::spawn(task) })
     }
 
@@ -61,6 +63,7 @@ impl Server {
 
 async fn serve<T: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
+    guard: PortGuard,
     name: &str,
     handle: impl Fn(TcpStream) -> T,
     mut stop_listening: watch::Receiver<bool>,
@@ -79,7 +82,7 @@ async fn serve<T: Future<Output = ()> + Send + 'static>(
         }
     }
     // The port is freed first: dropping the receiver lets `Server::stop_listening` return.
-    drop(listener);
+    drop((listener, guard));
     drop(stop_listening);
     loop {
         tokio::select! {
@@ -128,4 +131,28 @@ fn is_connection_error(error: &io::Error) -> bool {
             | io::ErrorKind::ConnectionRefused
             | io::ErrorKind::Interrupted
     )
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+    use crate::net::bind;
+    use crate::os::ports::free_address;
+
+    /// Between `fork` and `exec`, a child process has a copy of each socket.
+    #[tokio::test]
+    async fn the_port_is_free_although_a_copy_of_its_socket_is_open() {
+        for keeps_connections in [false, true] {
+            let address = free_address();
+            let listener = bind(address).expect("the port is free");
+            let _copy = listener.try_clone().expect("a copy");
+            let server = Server::start(listener, "test", |_| async {}).expect("it listens");
+            if keeps_connections {
+                server.stop_listening().await;
+            } else {
+                server.stop().await;
+            }
+            bind(address).expect("the port is free again");
+        }
+    }
 }
