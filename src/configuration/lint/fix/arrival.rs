@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_messaging::mqtt::Topic;
 
-use crate::lint::routing::{Hop, Walk, Walks};
+use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
 
 /// Where a message is published, and where it arrives. One route can have several ways.
@@ -17,12 +17,17 @@ pub(super) struct Route<'a> {
     pub arrives_as: &'a Topic,
 }
 
-/// A route without the topic under which the message arrives.
-pub(super) type Ends = (usize, Topic, usize);
+/// That a message reaches a broker, under whichever topic.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Reach {
+    from: usize,
+    topic: Topic,
+    to: usize,
+}
 
 impl Route<'_> {
-    pub(super) fn ends(self) -> Ends {
-        (self.from, self.topic.clone(), self.to)
+    pub(super) fn reach(self) -> Reach {
+        Reach { from: self.from, topic: self.topic.clone(), to: self.to }
     }
 }
 
@@ -31,7 +36,7 @@ impl Route<'_> {
 pub(super) struct Arrival<'a> {
     pub route: Route<'a>,
     /// Whether another copy of the message goes round a loop.
-    pub meets_loop: bool,
+    pub has_looping_copy: bool,
     /// Its hops with their bridges, the last one first.
     way: Vec<(&'a Link<'a>, &'a Hop)>,
 }
@@ -41,14 +46,13 @@ impl<'a> Arrival<'a> {
     pub(super) fn all(walks: &'a Walks, links: &'a [Link<'a>]) -> Vec<Self> {
         let mut all = Vec::new();
         for (walk, last) in walks.arrivals().filter(|(walk, last)| walk.site != last.to) {
-            let hops = std::iter::successors(Some(last), |hop| walk.before(hop));
-            if hops.clone().any(|hop| walk.repeats_rule(hop) || comes_back(walk, hop)) {
+            if walk.way_back(last).any(|hop| walk.repeats_rule(hop) || walk.comes_back(hop)) {
                 continue;
             }
             let route =
                 Route { from: walk.site, topic: &walk.topic, to: last.to, arrives_as: &last.topic };
-            let way = hops.map(|hop| (&links[hop.link], hop)).collect();
-            all.push(Self { route, meets_loop: !walk.loops.is_empty(), way });
+            let way = walk.way_back(last).map(|hop| (&links[hop.link], hop)).collect();
+            all.push(Self { route, has_looping_copy: !walk.loops.is_empty(), way });
         }
         all
     }
@@ -65,12 +69,6 @@ impl<'a> Arrival<'a> {
     pub(super) fn level<T: Ord>(&self, quality: impl Fn(&Link<'_>, &Hop) -> T) -> Option<T> {
         self.way.iter().map(|(link, hop)| quality(link, hop)).min()
     }
-}
-
-/// Whether a hop brings its message to a broker that has sent it before, under the same topic.
-fn comes_back(walk: &Walk, hop: &Hop) -> bool {
-    std::iter::successors(Some(hop), |hop| walk.before(hop))
-        .any(|earlier| earlier.from == hop.to && earlier.sent_topic == hop.topic)
 }
 
 pub(super) fn routes<'a>(arrivals: &[Arrival<'a>]) -> BTreeSet<Route<'a>> {

@@ -12,7 +12,7 @@ use super::worse_way::RemainingWay;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Cost {
     Memory,
-    /// Mosquitto ignores `allow_duplicate_messages false` for them.
+    /// Mosquitto ignores `allow_duplicate_messages false` for retained messages.
     RetainedTwice,
     /// The bridge has a fixed client id.
     OneMachine,
@@ -124,7 +124,7 @@ impl fmt::Display for Cost {
                 write!(f, "then messages no longer arrive at `{to}` under topics such as `{topic}`")
             }
             Self::Stops { pairs, topic, from, to } => {
-                let then = then(*pairs > 1);
+                let then = opening_words(*pairs > 1);
                 write!(
                     f,
                     "{then} messages on topics such as `{topic}` no longer get from `{from}` to `{to}`"
@@ -135,15 +135,15 @@ impl fmt::Display for Cost {
 }
 
 /// How a cost begins. It is an example if other brokers than the named ones have it, too.
-pub(super) fn then(is_example: bool) -> &'static str {
+pub(super) fn opening_words(is_example: bool) -> &'static str {
     if is_example { "then, for example," } else { "then" }
 }
 
 /// What speaks against a fix, the weightiest first. The default is that of a perfect fix.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::lint) struct Rank {
-    /// It brings another finding than a second way of a message.
-    brings_worse: bool,
+    /// It brings a finding that is worse than a second way of a message.
+    brings_serious_finding: bool,
     stopped_pairs: usize,
     brings_finding: bool,
     drawback: u8,
@@ -160,7 +160,7 @@ impl Fix {
             _ => 0,
         };
         Rank {
-            brings_worse: self.is_only_advice && !only_duplicates,
+            brings_serious_finding: self.is_only_advice && !only_duplicates,
             stopped_pairs,
             brings_finding: self.is_only_advice,
             drawback: self.drawback(),

@@ -38,7 +38,7 @@ pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
 
-use self::arrival::Ends;
+use self::arrival::Reach;
 use self::cost::Cost;
 use self::preview::NewFindings;
 use self::safety::Risk;
@@ -57,7 +57,7 @@ pub struct Fix {
     changes: Vec<Change>,
     costs: BTreeSet<Cost>,
     /// The routes from which it takes a way. Its costs assume that their other ways remain.
-    fewer_ways: BTreeSet<Ends>,
+    fewer_ways: BTreeSet<Reach>,
     /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,

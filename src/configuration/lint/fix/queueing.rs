@@ -33,7 +33,7 @@ pub(super) fn queue_length(system: &System, link: &Link<'_>, direction: Directio
 }
 
 /// Whether a message with this QoS counts towards the `threshold` at which a lazy bridge connects.
-pub(super) fn makes_connect(
+pub(super) fn counts_towards_threshold(
     system: &System,
     link: &Link<'_>,
     direction: Direction,
@@ -49,5 +49,6 @@ pub(super) fn makes_connect(
 pub(super) fn may_never_connect(system: &System, link: &Link<'_>) -> bool {
     let mut rules = link.rules_for(Direction::Out);
     link.is_lazy()
-        && !rules.any(|(rule, _)| makes_connect(system, link, Direction::Out, rule.qos()))
+        && !rules
+            .any(|(rule, _)| counts_towards_threshold(system, link, Direction::Out, rule.qos()))
 }

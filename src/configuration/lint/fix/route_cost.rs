@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use twinboard_messaging::mqtt::{Direction, Topic};
 
-use super::arrival::{Arrival, Ends, Route, routes};
+use super::arrival::{Arrival, Reach, Route, routes};
 use super::baseline::Baseline;
 use super::onward::DIRECTIONS;
-use super::queueing::{makes_connect, may_never_connect};
+use super::queueing::{counts_towards_threshold, may_never_connect};
 use super::{Cost, Fix};
 use crate::lint::routing::Walks;
 use crate::lint::system::{Link, System};
@@ -34,12 +34,13 @@ impl Baseline<'_> {
         };
         fix.fewer_ways = comparison.fewer_ways();
         let lost = &routes(&comparison.before) - &routes(&comparison.after);
-        let in_use = &lost & &comparison.connected_routes();
+        let connected = comparison.connected_routes();
+        let in_use = &lost & &connected;
         let mut costs = comparison.lost_arrivals(&lost, &in_use);
         costs.extend(comparison.lost_state());
         costs.extend(comparison.lost_connections());
         costs.extend(comparison.lost_second_address(&in_use));
-        costs.extend(comparison.worse_ways(&fix));
+        costs.extend(comparison.worse_ways(&fix, &connected));
         fix.costs.extend(costs);
         fix
     }
@@ -66,24 +67,24 @@ impl<'a> Comparison<'a> {
     }
 
     /// The routes that lose one of their ways. Two rules of the same bridge are one way.
-    fn fewer_ways(&self) -> BTreeSet<Ends> {
+    fn fewer_ways(&self) -> BTreeSet<Reach> {
         let way = |arrival: &Arrival<'a>| {
             (arrival.route, arrival.links().map(|link| link.number).collect::<Vec<_>>())
         };
         let remaining: BTreeSet<_> = self.after.iter().map(way).collect();
         let lost = self.before.iter().filter(|arrival| !remaining.contains(&way(arrival)));
-        lost.map(|arrival| arrival.route.ends()).collect()
+        lost.map(|arrival| arrival.route.reach()).collect()
     }
 
     /// Names one message that no longer reaches a broker, and one that does so under another topic.
     /// `in_use` are those of the `lost` routes whose bridges connect.
     fn lost_arrivals(&self, lost: &BTreeSet<Route<'_>>, in_use: &BTreeSet<Route<'_>>) -> Vec<Cost> {
-        let reached: BTreeSet<_> = routes(&self.after).into_iter().map(Route::ends).collect();
+        let reached: BTreeSet<_> = routes(&self.after).into_iter().map(Route::reach).collect();
         let (renamed, stopped): (Vec<Route<'_>>, Vec<_>) =
-            in_use.iter().partition(|route| reached.contains(&route.ends()));
+            in_use.iter().partition(|route| reached.contains(&route.reach()));
         let mut costs = Vec::new();
         // The reader knows that a looping message must stop somewhere, so another one says more.
-        let looping = self.before.iter().filter(|arrival| arrival.meets_loop);
+        let looping = self.before.iter().filter(|arrival| arrival.has_looping_copy);
         let looping: BTreeSet<_> = looping.map(|arrival| arrival.route).collect();
         if let Some(route) = stopped.iter().min_by_key(|route| looping.contains(route)) {
             let pairs: BTreeSet<_> = stopped.iter().map(|route| (route.from, route.to)).collect();
@@ -118,7 +119,7 @@ impl<'a> Comparison<'a> {
         let queued = |system: &System, link: &Link<'_>, arrivals: &[Arrival<'_>]| {
             let sent = carried_by(link, Direction::Out, arrivals);
             let queued = sent.filter(|arrival| {
-                makes_connect(system, link, Direction::Out, arrival.last_hop().qos)
+                counts_towards_threshold(system, link, Direction::Out, arrival.last_hop().qos)
             });
             queued.map(|arrival| arrival.route.topic.clone()).collect::<BTreeSet<_>>()
         };

@@ -9,8 +9,8 @@ use twinboard_messaging::mqtt::{QoS, Topic};
 
 use super::Fix;
 use super::arrival::{Arrival, Route, routes_with_less};
-use super::cost::{Cost, then};
-use super::queueing::{makes_connect, queue_length, queues};
+use super::cost::{Cost, opening_words};
+use super::queueing::{counts_towards_threshold, queue_length, queues};
 use super::route_cost::Comparison;
 use super::safety::Risk;
 use super::side_effects::has_tight_queue;
@@ -30,7 +30,7 @@ pub(super) struct RemainingWay {
 
 impl fmt::Display for RemainingWay {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let then = then(self.is_example);
+        let then = opening_words(self.is_example);
         write!(f, "{then} `{}` reaches `{}` {}", self.topic, self.to, self.how.join(", and "))
     }
 }
@@ -49,22 +49,22 @@ impl LostQuality<'_> {
 }
 
 impl<'a> Comparison<'a> {
-    /// Names each quality that a message has lost.
-    pub(super) fn worse_ways(mut self, fix: &Fix) -> Vec<Cost> {
+    /// Names each quality that a message has lost. `connected` are the [`Self::connected_routes`].
+    pub(super) fn worse_ways(mut self, fix: &Fix, connected: &BTreeSet<Route<'a>>) -> Vec<Cost> {
         let fixed = self.fixed;
         let fails = self
             .lost("only over a connection that always fails", |link, _| !self.always_fails(link));
         let never = self
             .lost("only over a lazy bridge that may never connect", |link, _| self.connects(link))
             .except(&fails);
-        self.keep_ways_that_connect();
+        self.keep_ways_that_connect(connected);
 
         let once = self.lost("only over a bridge that does not reconnect", |link, _| {
             link.settings.start != StartType::Once
         });
-        let waits = self
-            .lost("only when a lazy bridge connects for other messages", |link, hop| {
-                !link.is_lazy() || makes_connect(fixed, link, hop.direction, hop.qos)
+        let waits =
+            self.lost("only when a lazy bridge connects for other messages", |link, hop| {
+                !link.is_lazy() || counts_towards_threshold(fixed, link, hop.direction, hop.qos)
             });
         let worse = self.lost_qualities(fix, &waits);
         let detour = self.detour(worse.iter().chain([&once, &waits]));
@@ -89,8 +89,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Where a route has had a way that connects, its other ways have no quality to lose or to keep.
-    fn keep_ways_that_connect(&mut self) {
-        let connected = self.connected_routes();
+    fn keep_ways_that_connect(&mut self, connected: &BTreeSet<Route<'a>>) {
         let counts = |arrival: &&Arrival<'a>| {
             !connected.contains(&arrival.route) || arrival.links().all(|link| self.connects(link))
         };

@@ -127,10 +127,19 @@ impl Walk {
         Some(&self.hops[hop.previous?])
     }
 
+    /// The hops that have brought a copy from its first broker, beginning with its `last` one.
+    pub(crate) fn way_back<'a>(&'a self, last: &'a Hop) -> impl Iterator<Item = &'a Hop> {
+        std::iter::successors(Some(last), |hop| self.before(hop))
+    }
+
     /// Whether the rule of `hop` has already forwarded the message on its way to that hop.
     pub(crate) fn repeats_rule(&self, hop: &Hop) -> bool {
-        std::iter::successors(self.before(hop), |earlier| self.before(earlier))
-            .any(|earlier| earlier.is_by_same_rule(hop))
+        self.way_back(hop).skip(1).any(|earlier| earlier.is_by_same_rule(hop))
+    }
+
+    /// Whether `hop` brings the message to a broker that has sent it before, under the same topic.
+    pub(crate) fn comes_back(&self, hop: &Hop) -> bool {
+        self.way_back(hop).any(|earlier| earlier.from == hop.to && earlier.sent_topic == hop.topic)
     }
 }
 
