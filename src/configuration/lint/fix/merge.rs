@@ -11,7 +11,7 @@ use crate::lint::system::{Link, System};
 
 /// The changes with which the remaining bridges forward what the `removed` ones did. A removed
 /// bridge gets none unless another one can take its rules.
-pub(in crate::lint) fn moved_rules(
+pub(super) fn moved_rules(
     system: &System,
     links: &[Link<'_>],
     removed: &BTreeSet<usize>,

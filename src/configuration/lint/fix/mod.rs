@@ -19,7 +19,7 @@ pub(super) mod baseline;
 mod change;
 mod cost;
 mod edit;
-pub(super) mod merge;
+mod merge;
 mod old_session;
 mod onward;
 pub(super) mod preview;
@@ -29,6 +29,7 @@ mod route_cost;
 pub mod safety;
 pub(super) mod side_effects;
 mod size_limits;
+pub(super) mod spare_bridges;
 pub(super) mod verify;
 mod worse_way;
 

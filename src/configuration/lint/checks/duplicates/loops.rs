@@ -3,11 +3,10 @@
 //! A *round* is the [`Hop`]s that take a message once around a loop. Many messages run into the
 //! same loop, so this check picks one example for each set of bridges.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::lint::fix::Change;
-use crate::lint::fix::merge::moved_rules;
+use crate::lint::fix::spare_bridges::removals;
 use crate::lint::routing::{Hop, Walks};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
@@ -44,11 +43,33 @@ struct Loop<'a> {
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
-    let mut loops = Vec::from_iter(loops_by_bridges(&walks));
+    report_loops(system, &walks, &links, found);
+    if !walks.is_complete
+        && let Some(node) = system.nodes.first()
+    {
+        let what = format!(
+            "there are too many paths between the brokers: only {} messages were simulated, so some loops may be \
+             missing here",
+            walks.all.len()
+        );
+        found.add(
+            Severity::Note,
+            (node.conf.beginning().0, None),
+            what,
+            "check fewer files at a time",
+        );
+    }
+}
+
+fn report_loops(system: &System, walks: &Walks, links: &[Link<'_>], found: &mut Findings) {
+    let mut loops = Vec::from_iter(loops_by_bridges(walks));
+    if loops.is_empty() {
+        return;
+    }
     loops.sort_by_key(|(_, example)| example.round.len());
     let rules_to_try = if loops.len() == 1 { 3 } else { 1 };
     let rounds = loops.iter().flat_map(|(_, example)| example.round.iter().copied());
-    let for_all_loops = removals(system, &walks, &links, rounds);
+    let for_all_loops = removals(system, walks, links, rounds);
     let mut reported = BTreeSet::new();
     for (bridges, Loop { round, both_ways }) in loops {
         // A mesh has many more loops than bridges, so each finding must name a new bridge.
@@ -56,7 +77,7 @@ fn find(system: &System, found: &mut Findings) {
             continue;
         }
         reported.extend(bridges);
-        report(found, &walks.names, &links, &round, both_ways);
+        report(found, &walks.names, links, &round, both_ways);
         // Such a bridge has a wrong address, and no simulation can tell the right one.
         if leads_to_itself(&round) {
             continue;
@@ -72,21 +93,6 @@ fn find(system: &System, found: &mut Findings) {
         for changes in &for_all_loops {
             found.propose(changes.iter().cloned());
         }
-    }
-    if !walks.is_complete
-        && let Some(node) = system.nodes.first()
-    {
-        let what = format!(
-            "there are too many paths between the brokers: only {} messages were simulated, so some loops may be \
-             missing here",
-            walks.all.len()
-        );
-        found.add(
-            Severity::Note,
-            (node.conf.beginning().0, None),
-            what,
-            "check fewer files at a time",
-        );
     }
 }
 
@@ -172,70 +178,6 @@ fn report(
 
 fn leads_to_itself(round: &[&Hop]) -> bool {
     round.iter().all(|hop| hop.from == hop.to)
-}
-
-/// The proposals that remove whole bridges, and may so end all loops. `rounds` are the hops of the loops.
-fn removals<'a>(
-    system: &System,
-    walks: &Walks,
-    links: &[Link<'_>],
-    rounds: impl Iterator<Item = &'a Hop>,
-) -> Vec<Vec<Change>> {
-    // A message that goes round is not followed to the end, so it may have more loops on its ways.
-    let looping =
-        || walks.arrivals().filter(|(walk, _)| !walk.loops.is_empty()).map(|(_, hop)| hop);
-    let widths = widths(walks);
-    let choices = [
-        spare_bridges(rounds, |link| link),
-        spare_bridges(looping(), |link| link),
-        spare_bridges(looping(), |link| (Reverse(widths[&link]), link)),
-    ];
-    let removal = |spare: &BTreeSet<usize>| -> Vec<_> {
-        spare.iter().copied().map(Change::RemoveBridge).collect()
-    };
-    let merger = |spare| [removal(spare), moved_rules(system, links, spare)].concat();
-    let mut all = Vec::new();
-    for changes in choices.iter().map(removal).chain(choices.iter().map(merger)) {
-        if !all.contains(&changes) {
-            all.push(changes);
-        }
-    }
-    all
-}
-
-/// For each bridge, how many of the test messages it takes from the broker where they are published.
-fn widths(walks: &Walks) -> BTreeMap<usize, usize> {
-    let mut widths = BTreeMap::new();
-    for (_, hop) in walks.arrivals() {
-        *widths.entry(hop.link).or_default() += usize::from(hop.previous.is_none());
-    }
-    widths
-}
-
-/// The bridges between two brokers that other bridges, earlier in this `order`, have joined already.
-fn spare_bridges<'a, K: Ord>(
-    hops: impl Iterator<Item = &'a Hop>,
-    order: impl Fn(usize) -> K,
-) -> BTreeSet<usize> {
-    let hops = hops.filter(|hop| hop.from != hop.to);
-    // A union-find structure: brokers are joined if they have the same root.
-    let mut parents = BTreeMap::new();
-    let bridges: BTreeMap<_, _> =
-        hops.map(|hop| (order(hop.link), (hop.link, [hop.from, hop.to]))).collect();
-    let mut spare = BTreeSet::new();
-    for (link, ends) in bridges.into_values() {
-        let [from_root, to_root] = ends.map(|end| {
-            std::iter::successors(Some(end), |broker| parents.get(broker).copied())
-                .last()
-                .unwrap_or(end)
-        });
-        if from_root == to_root {
-            spare.insert(link);
-        } else {
-            parents.insert(from_root, to_root);
-        }
-    }
-    spare
 }
 
 #[cfg(test)]
