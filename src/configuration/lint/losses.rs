@@ -277,7 +277,7 @@ impl<'a> Losses<'a> {
         } else {
             ""
         };
-        let remedy = advised.instead_of(&fix).unwrap_or_else(|| {
+        let remedy = advised.instead_of(&fix, &self.previews.links).unwrap_or_else(|| {
             let proof = prove(&fix);
             let other_way = if fix.lowers_qos() {
                 "; `--explain burst` has the lines that keep QoS 2"

@@ -14,6 +14,7 @@
 //! A [correction](crate::conf::advice::correction) of the text is a fix without changes. It is never
 //! applied unasked, and only a caller that has the files can try it.
 
+mod advised;
 mod arrival;
 pub(super) mod baseline;
 mod change;
@@ -35,6 +36,7 @@ mod worse_way;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use self::advised::Advised;
 pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
@@ -43,8 +45,8 @@ use self::arrival::Reach;
 use self::cost::Cost;
 use self::preview::NewFindings;
 use self::safety::Risk;
+use super::Finding;
 use super::system::{Link, System};
-use super::{Finding, Severity};
 use crate::conf::advice::correction::Action;
 use crate::conf::mosquitto::{Config, rule_line};
 use crate::conf::site::{Location, Source};
@@ -185,12 +187,6 @@ impl Fix {
         }
     }
 
-    /// Whether both fixes take a way from the same route, so that together they may leave it none.
-    fn competes_with(&self, earlier: &Self) -> bool {
-        !self.fewer_ways.is_disjoint(&earlier.fewer_ways)
-            && self.edits.iter().any(|edit| !earlier.edits.contains(edit))
-    }
-
     /// The edits whose changes are wanted.
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
         let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
@@ -293,63 +289,4 @@ impl Fix {
             .iter()
             .any(|change| matches!(change, Change::Broker(_, BrokerOption::Persistence)))
     }
-}
-
-/// The lines for which an answer already has advice, so that no line gets a second, different one.
-#[derive(Debug, Default)]
-pub struct Advised {
-    by_file_and_line: BTreeMap<(String, usize), LineAdvice>,
-}
-
-#[derive(Debug)]
-struct LineAdvice {
-    finding_id: &'static str,
-    /// None if the finding has no verified fix.
-    edit: Option<Edit>,
-}
-
-impl Advised {
-    pub fn of<'a>(found: impl IntoIterator<Item = &'a (Finding, Option<Fix>)>) -> Self {
-        let mut advised = Self::default();
-        for (finding, fix) in found {
-            advised.add(finding, fix.as_ref());
-        }
-        advised
-    }
-
-    /// Adds the line of a mistake, or the lines that the fix of a finding rewrites. The first
-    /// finding of a line keeps it.
-    fn add(&mut self, finding: &Finding, fix: Option<&Fix>) {
-        for edit in fix.iter().flat_map(|fix| &fix.edits).filter(|edit| edit.rewrites()) {
-            let advice = LineAdvice { finding_id: finding.id, edit: Some(edit.clone()) };
-            self.by_file_and_line.entry((edit.file.clone(), edit.line)).or_insert(advice);
-        }
-        let is_mistake = finding.severity > Severity::Note && !finding.is_loss();
-        if is_mistake
-            && fix.is_none_or(Fix::is_correction)
-            && let Some(line) = finding.line
-        {
-            let advice = LineAdvice { finding_id: finding.id, edit: None };
-            self.by_file_and_line.entry((finding.file.clone(), line)).or_insert(advice);
-        }
-    }
-
-    /// What to say in place of a fix that rewrites one of these lines in another way.
-    pub(super) fn instead_of(&self, fix: &Fix) -> Option<String> {
-        for edit in fix.edits.iter().filter(|edit| edit.rewrites() && edit.is_in_a_conf_file()) {
-            if let Some(advice) = self.by_file_and_line.get(&(edit.file.clone(), edit.line))
-                && advice.edit.as_ref() != Some(edit)
-            {
-                return Some(first_correct(advice.finding_id, &edit.file, edit.line));
-            }
-        }
-        None
-    }
-}
-
-/// The advice of a finding whose fix must wait for that of another one.
-fn first_correct(finding_id: &str, file: &str, line: usize) -> String {
-    format!(
-        "first correct the finding `{finding_id}` about {file}:{line}, and then run `check` again"
-    )
 }

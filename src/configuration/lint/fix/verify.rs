@@ -10,7 +10,7 @@ use super::baseline::Baseline;
 use super::cost::Rank;
 use super::preview::{Counts, Previews};
 use super::proposals::Proposals;
-use super::{Advised, Change, Fix, first_correct, side_effects, source};
+use super::{Advised, Change, Fix, side_effects, source};
 use crate::conf::site::Source;
 use crate::lint::system::{Link, System};
 use crate::lint::{Depth, Finding, Found, find_all};
@@ -78,26 +78,12 @@ fn withdraw_conflicting_advice(
     let mut ordered: Vec<_> = fixed.iter_mut().collect();
     ordered.sort_by_key(|(finding, ..)| (finding.is_loss(), !finding.is_about_a_line()));
     let mut advised = Advised::default();
-    let mut removed_rules = BTreeSet::new();
-    let mut kept: Vec<(&Finding, &Fix)> = Vec::new();
     for (finding, fix, proposals) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
         let instead = match (&fix, proposals.first()) {
-            (Some(fix), _) => advised
-                .instead_of(fix)
-                .or_else(|| {
-                    let (other, _) = kept.iter().find(|(_, other)| fix.competes_with(other))?;
-                    Some(first_correct(other.id, &other.file, other.line?))
-                })
-                .or_else(|| {
-                    empties_bridge(fix, links, &mut removed_rules).then(|| {
-                        "first correct the other findings about this bridge, and then run \
-                         `check` again"
-                            .to_owned()
-                    })
-                }),
+            (Some(fix), _) => advised.instead_of(fix, links),
             (None, Some(changes)) if finding.is_loss() => {
-                advised.instead_of(&Fix::outline(links, changes))
+                advised.instead_of(&Fix::outline(links, changes), links)
             }
             (None, _) => None,
         };
@@ -106,28 +92,8 @@ fn withdraw_conflicting_advice(
             *fix = None;
         } else {
             advised.add(finding, fix.as_ref());
-            kept.extend(fix.as_ref().map(|fix| (&*finding, fix)));
         }
     }
-}
-
-/// Whether a fix would remove the last rule that earlier fixes leave in a bridge, with which mosquitto
-/// does not start. If not, its own removals are added to `removed`.
-fn empties_bridge(fix: &Fix, links: &[Link<'_>], removed: &mut BTreeSet<(String, usize)>) -> bool {
-    let mut with_fix = removed.clone();
-    for (change, edit) in fix.changes.iter().zip(&fix.edits) {
-        if let Change::Rule { link, new: None, .. } = change
-            && with_fix.insert((edit.file.clone(), edit.line))
-        {
-            let mut rules =
-                (0..links[*link].lines.rules.len()).map(|rule| links[*link].rule_at(rule));
-            if rules.all(|(file, number)| with_fix.contains(&(file.to_owned(), number))) {
-                return true;
-            }
-        }
-    }
-    *removed = with_fix;
-    false
 }
 
 /// The advice for a config file of VerneMQ, which does not know mosquitto's options.
