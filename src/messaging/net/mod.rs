@@ -51,10 +51,10 @@ pub use self::cable::switchboard::{Ownership, ProgramRoute, Switchboard};
 pub use self::http::server::AnswerHandler;
 #[doc(hidden)]
 pub use self::text::hold::TextHold;
-pub use self::transport::bind::{
-    BindError, PAGE_PORT, PortOwner, bind, close_listener, page_address,
-};
+pub use self::transport::bind::{BindError, PAGE_PORT, PortOwner, bind, page_address};
 pub use self::transport::dial::Route;
+#[doc(hidden)]
+pub use self::transport::port_guard::PortGuard;
 pub use self::transport::query::QueryClient;
 #[doc(hidden)]
 pub use self::transport::retained::RetainedQuery;

@@ -164,7 +164,7 @@ impl PublicPorts {
 
     /// Frees the ports that were reserved for a first start.
     pub(crate) fn release(&mut self) {
-        self.reserved.drain(..).for_each(net::close_listener);
+        self.reserved.drain(..).map(net::PortGuard::new).for_each(drop);
     }
 }
 
@@ -196,6 +196,16 @@ mod tests {
     fn the_port_of_a_stopped_node_is_not_given_to_another_one() {
         let ports = (0..1_000).flat_map(|_| free_ports(1).expect("a free port"));
         assert_eq!(ports.collect::<std::collections::BTreeSet<_>>().len(), 1_000);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_released_port_is_free_although_a_copy_of_its_socket_is_open() {
+        let listen = vec![(Ipv4Addr::LOCALHOST, 1).into()];
+        let mut ports = PublicPorts::new(listen, PortChoice::Free).expect("a free port");
+        let _copy = ports.reserved[0].try_clone().expect("a copy");
+        ports.release();
+        ports.open().expect("the port is free again");
     }
 
     #[test]

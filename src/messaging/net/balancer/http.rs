@@ -21,7 +21,7 @@ use time::format_description::well_known::Rfc3339;
 use crate::net::balancer::BalancerState;
 
 use crate::balancer::{Check, Health};
-use crate::net::transport::bind::PortGuard;
+use crate::net::transport::port_guard::PortGuard;
 
 /// Answers requests on an open listener, in the current tokio runtime. (axum is a part of rumqttd,
 /// too, so it makes the program no larger.)
@@ -34,9 +34,7 @@ pub(in crate::net) fn serve(
         .route("/status", get(status))
         .route("/metrics", get(metrics))
         .with_state(state);
-    listener.set_nonblocking(true)?;
-    let guard = PortGuard(listener.try_clone()?);
-    let listener = tokio::net::TcpListener::from_std(listener)?;
+    let (guard, listener) = PortGuard::with_tokio_listener(listener)?;
     Ok(async move {
         let _guard = guard;
         if let Err(error) = axum::serve(listener, router).await {

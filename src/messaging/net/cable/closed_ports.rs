@@ -15,7 +15,8 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::shared_cable::SharedCable;
-use crate::net::transport::bind::{BindError, PortGuard, bind_deaf};
+use crate::net::transport::bind::{BindError, bind_deaf};
+use crate::net::transport::port_guard::PortGuard;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -36,7 +37,7 @@ impl ClosedPorts {
         cable: SharedCable,
     ) -> Result<Self, BindError> {
         let ports: Vec<_> = addresses.clone().map(|address| address.port()).collect();
-        let listeners = addresses.map(|address| bind_deaf(address).map(PortGuard));
+        let listeners = addresses.map(|address| bind_deaf(address).map(PortGuard::new));
         let listeners = Arc::new(Mutex::new(listeners.collect::<Result<Vec<_>, _>>()?));
         let open = Arc::clone(&listeners);
         let task = tokio::spawn(async move {

@@ -11,7 +11,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
 
-use super::bind::PortGuard;
+use super::port_guard::PortGuard;
 use crate::net::join::resume_panic;
 
 /// The pause after an error such as too many open files. Connections that end free resources.
@@ -34,9 +34,7 @@ impl Server {
         handle: impl Fn(TcpStream) -> T + Send + 'static,
     ) -> io::Result<Self> {
         let address = listener.local_addr()?;
-        listener.set_nonblocking(true)?;
-        let guard = PortGuard(listener.try_clone()?);
-        let listener = TcpListener::from_std(listener)?;
+        let (guard, listener) = PortGuard::with_tokio_listener(listener)?;
         let (stop, stopped) = oneshot::channel();
         let stop_listening = watch::Sender::new(false);
         let task = serve(listener, guard, name, handle, stop_listening.subscribe(), stopped);

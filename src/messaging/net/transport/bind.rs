@@ -2,13 +2,11 @@
 //! user what to do, and names the program that has the port. This file also finds the address at
 //! which other machines reach a page that is served here.
 
-use std::net::{
-    IpAddr, Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr, TcpListener, TcpStream, UdpSocket,
-};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 use std::{fmt, io};
 
-use socket2::{Domain, Protocol, SockRef, Socket, Type};
+use socket2::{Domain, Protocol, Socket, Type};
 use thiserror::Error;
 
 /// How many connections may wait until they are accepted.
@@ -100,27 +98,6 @@ pub(in crate::net) fn bind_deaf(address: SocketAddr) -> Result<TcpListener, Bind
     });
     #[cfg(not(target_os = "linux"))]
     Err(BindError::Other { address, source: io::ErrorKind::Unsupported.into() })
-}
-
-/// Closes a listener. On Linux, its port is free at once, even if a child process that another
-/// thread is just starting still has a copy of the socket.
-#[doc(hidden)]
-pub fn close_listener(listener: TcpListener) {
-    drop(PortGuard(listener));
-}
-
-/// Does what [`close_listener`] does when it is dropped, also for the other copies of its socket.
-#[derive(Debug)]
-pub(in crate::net) struct PortGuard(pub(in crate::net) TcpListener);
-
-impl Drop for PortGuard {
-    fn drop(&mut self) {
-        if cfg!(target_os = "linux")
-            && let Err(error) = SockRef::from(&self.0).shutdown(Shutdown::Read)
-        {
-            tracing::debug!(%error, "cannot shut a listener down");
-        }
-    }
 }
 
 /// Sets further options on a socket before it is bound.

@@ -6,6 +6,7 @@ pub(super) mod accept;
 pub(super) mod bind;
 pub(super) mod dial;
 pub(super) mod pipe;
+pub(super) mod port_guard;
 pub(super) mod query;
 pub(super) mod retained;
 pub(super) mod stream;
