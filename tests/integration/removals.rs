@@ -406,6 +406,19 @@ fn two_fixes_never_remove_both_ways_of_a_message() {
     assert_says(&said, &["fix: remove line 6", "fix: remove line 7"], &["first correct"]);
 }
 
+/// Mosquitto does not start with a bridge that has no rule.
+#[test]
+fn two_fixes_never_remove_the_last_two_rules_of_a_bridge() {
+    // The prefixes keep the two bridges from being joined.
+    let up = "topic a out 1\ntopic b in 1\ntopic c out 1 x/ y/";
+    let down = "connection down\naddress edge:1883\ntopic a in 1\ntopic b in 1";
+    let advice = ["fix: remove line 7", "fix: first correct the other findings about this bridge"];
+    assert_says(&of_edge_and_hub(up, down, &["check"]), &advice, &["remove line 6"]);
+
+    let said = of_edge_and_hub(up, &format!("{down}\ntopic d in 1"), &["check"]);
+    assert_says(&said, &["fix: remove line 7", "fix: remove line 6"], &["first correct"]);
+}
+
 /// The answer for a hub and two edges, each with these bridges.
 fn of_hub_and_edges(of_hub: &str, [of_east, of_west]: [&str; 2]) -> String {
     let [east, hub, west] = [of_east, of_hub, of_west].map(|bridges| format!("{OPEN}{bridges}\n"));
