@@ -30,6 +30,11 @@ pub fn free(count: usize) -> Option<Vec<u16>> {
     SEARCH.lock().take(count)
 }
 
+/// Whether a program listens at this address.
+pub fn is_in_use(address: SocketAddr) -> bool {
+    try_address(address).is_err_and(|error| error.kind() == ErrorKind::AddrInUse)
+}
+
 /// Takes the ports in turn, because that of a stopped broker is free but still needed.
 struct Search {
     /// The next port, counted from [`FIRST_PORT`].
@@ -44,7 +49,8 @@ impl Search {
 
     fn take(&mut self, count: usize) -> Option<Vec<u16>> {
         let tries = (0..MAX_TRIES).filter_map(|_| self.next_port());
-        let ports: Vec<_> = tries.filter(|port| try_port(*port).is_ok()).take(count).collect();
+        let is_free = |port: &u16| try_address((Ipv4Addr::LOCALHOST, *port).into()).is_ok();
+        let ports: Vec<_> = tries.filter(is_free).take(count).collect();
         if ports.len() == count { Some(ports) } else { None }
     }
 
@@ -76,10 +82,10 @@ pub(crate) fn free_address() -> SocketAddr {
 
 /// Binds a port without listening on it. A process that another thread starts now has a copy of
 /// this socket for a moment, and a listening copy would keep the port from the broker.
-fn try_port(port: u16) -> std::io::Result<()> {
-    let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+fn try_address(address: SocketAddr) -> std::io::Result<()> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(cfg!(unix))?;
-    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, port)).into())
+    socket.bind(&address.into())
 }
 
 #[cfg(test)]

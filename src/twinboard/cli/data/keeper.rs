@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
@@ -14,6 +15,7 @@ use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::in_place::forget;
 use twinboard_execution::world::live::data::Data;
+use twinboard_messaging::os::ports;
 
 use super::last_work::LastWork;
 use super::owner::{Owner, Record};
@@ -117,6 +119,10 @@ fn is_of_new_system(data: &Data) -> bool {
 impl DataKeeper for Keeper {
     fn is_live(&self) -> bool {
         self.mode == Mode::Real
+    }
+
+    fn is_port_in_use(&self, address: SocketAddr) -> bool {
+        self.is_live() && ports::is_in_use(address)
     }
 
     fn found_draft(&self) -> Option<&FoundDraft> {

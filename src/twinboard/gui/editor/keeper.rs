@@ -2,6 +2,7 @@
 //! line chooses those. A browser and a lesson have none.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use twinboard_configuration::conf::Engine;
@@ -44,6 +45,9 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
 
     /// Notes the engine that the user has chosen together with the next system, if any.
     fn choose_engine(&self, engine: Option<Engine>);
+
+    /// Whether a broker of the system could not listen at this address, because a program does.
+    fn is_port_in_use(&self, address: SocketAddr) -> bool;
 
     /// The options that a later start needs to find the present data.
     fn options(&self) -> Vec<String>;

@@ -1,6 +1,7 @@
 //! The settings with which the inspector of a node begins: its switches if the map has no room for
 //! them, and then a program's sensors or a broker's port.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use egui::{Id, Ui, UiBuilder};
@@ -60,7 +61,7 @@ impl NodeForm {
             ui.scope_builder(scope, |ui| form.show(ui, program, &title, files, outbox));
         }
         if let Some(broker) = node.as_broker().filter(|broker| !broker.is_remote()) {
-            self.show_port(ui, broker, name, &title, files, outbox);
+            self.show_port(ui, snapshot, broker, name, files, outbox);
         }
         clicked.map_or(Ok(()), |switch| switches::apply(snapshot, name, switch, files, outbox))
     }
@@ -69,19 +70,26 @@ impl NodeForm {
     fn show_port(
         &mut self,
         ui: &mut Ui,
+        snapshot: &Snapshot,
         broker: &Broker,
         board: &NodeName,
-        title: &str,
         files: &mut Files,
         outbox: &Outbox,
     ) {
-        let Some(old) = broker.listen.first().map(std::net::SocketAddr::port) else { return };
+        let Some(&old) = broker.listen.first() else { return };
+        let title = names::part(&snapshot.system, board.as_str());
         ui.horizontal_wrapped(|ui| {
             ui.label("Port");
-            if let Some(new) = typed(ui, &old.to_string(), 64.0, "", &format!("Port of {title}")) {
-                let what = format!("Moved {title} to port {new}");
-                let moved = files
-                    .change(&what, outbox, |folder| folder.set_port(board.as_str(), old, &new));
+            let label = format!("Port of {title}");
+            if let Some(new) = typed(ui, &old.port().to_string(), 64.0, "", &label) {
+                let taken = new.trim().parse().ok().and_then(|port| {
+                    why_taken(snapshot, board, SocketAddr::new(old.ip(), port), files)
+                });
+                let moved =
+                    files.change(&format!("Moved {title} to port {new}"), outbox, |folder| {
+                        folder.set_port(board.as_str(), old.port(), &new)?;
+                        taken.map_or(Ok(()), Err)
+                    });
                 self.port_refusal = moved.err();
             }
             if let Some(why) = &self.port_refusal {
@@ -89,6 +97,22 @@ impl NodeForm {
             }
         });
     }
+}
+
+/// Why the broker of `board` cannot move to this address. It may have got that port already, in
+/// place of one that was in use.
+fn why_taken(
+    snapshot: &Snapshot,
+    board: &NodeName,
+    address: SocketAddr,
+    files: &Files,
+) -> Option<String> {
+    if snapshot.brokers().any(|(_, broker)| broker.name == *board && broker.port == address.port())
+    {
+        return None;
+    }
+    let is_in_use = files.keeper.as_ref()?.is_port_in_use(address);
+    is_in_use.then(|| format!("port {} is in use by another program", address.port()))
 }
 
 fn show_switches(ui: &mut Ui, switches: &[NodeSwitch], node: &str) -> Option<NodeSwitch> {

@@ -14,6 +14,7 @@ mod examples;
 mod model;
 mod options;
 mod paths;
+mod ports;
 mod released;
 mod saving;
 mod user;
