@@ -88,6 +88,14 @@ impl Folder {
     ) -> Result<(), String> {
         let default_name = self.new_numbered("sensor");
         self.edit_scenario(|document| {
+            if new.is_some_and(|new| new.name.contains(['+', '#']))
+                && has_topic_per_sensor(document, program)
+            {
+                return Err(
+                    "the name of this sensor is a part of its topic: write it without + and #"
+                        .into(),
+                );
+            }
             let sensors = sensors_of(document, program)?;
             let is_own = |value: &Value| {
                 value.as_inline_table().is_some_and(|sensor| !sensor.contains_key("of"))
@@ -124,6 +132,12 @@ fn sensors_of<'a>(document: &'a mut DocumentMut, program: &str) -> Result<&'a mu
     sensors.ok_or_else(|| format!("{program} has no sensors that can be changed here"))
 }
 
+/// Whether a topic of the program has the placeholder for the name of each sensor.
+fn has_topic_per_sensor(document: &mut DocumentMut, program: &str) -> bool {
+    let topics = find_program(document, program).and_then(|table| table.get("topics"));
+    topics.is_some_and(|topics| topics.to_string().contains("{sensor}"))
+}
+
 fn own_sensors<'a>(
     document: &'a mut DocumentMut,
     program: &str,
@@ -148,10 +162,8 @@ fn write_sensor(sensor: &mut InlineTable, new: &SensorText) -> Result<(), String
     if name.is_empty() {
         return Err("a sensor needs a name".to_owned());
     }
-    if name.contains(['+', '#']) || name.contains(char::is_control) {
-        return Err(
-            "the name of a sensor is a part of its topic: write it without + and #".to_owned()
-        );
+    if name.contains(char::is_control) {
+        return Err("write the name of a sensor without control characters".to_owned());
     }
     if old.name != name {
         let number = name.parse::<i64>().ok().filter(|number| (1..=255).contains(number));
