@@ -27,6 +27,7 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::{ClientId, Packet};
 use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::program::sensors::handover::OldSensors;
 use twinboard_messaging::program::{Event as ProgramEvent, SensorName, SensorState};
 use twinboard_messaging::standby;
 use twinboard_messaging::text::shortened;
@@ -117,6 +118,8 @@ pub struct History {
     /// The last command that broke or repaired a part.
     pub last_command: Option<Arc<Entry>>,
     sensors: Arc<BTreeMap<(NodeName, SensorName), Arc<Lane>>>,
+    /// The programs' sensors before the next edit, which may rename them.
+    old_sensors: Arc<BTreeMap<NodeName, OldSensors>>,
     /// The lanes of boards, nodes and cables, by name. A board and its broker have one name,
     /// and so have a program or a bridge and its cable.
     parts: Arc<BTreeMap<Arc<str>, Arc<Lane>>>,
@@ -184,9 +187,27 @@ impl History {
     /// Adapts the history to the displays and the bridges of the system that runs now.
     pub(super) fn follow_system(&mut self, system: &System, ledger: &Ledger) {
         Arc::make_mut(&mut self.old_subscriptions).follow(system);
+        self.follow_renamed_sensors(system);
         self.forget_removed_sensors(system, ledger.now());
         self.retention.follow_system(system, ledger.now());
         self.readings = Arc::new(self.readings.of(system, ledger));
+    }
+
+    /// A renamed sensor keeps its lane.
+    fn follow_renamed_sensors(&mut self, system: &System) {
+        let mut moved = Vec::new();
+        let mut old_sensors = BTreeMap::new();
+        for (_, name, program) in system.programs() {
+            let renamed = self.old_sensors.get(name).map(|old| old.renamed(&program.setup));
+            for (before, after) in renamed.unwrap_or_default() {
+                if let Some(lane) = self.sensors.get(&(name.clone(), before.clone())) {
+                    moved.push(((name.clone(), after.clone()), Arc::clone(lane)));
+                }
+            }
+            old_sensors.insert(name.clone(), OldSensors::of(&program.setup));
+        }
+        Arc::make_mut(&mut self.sensors).extend(moved);
+        self.old_sensors = Arc::new(old_sensors);
     }
 
     /// A sensor that is added again begins anew, and has not lost the state of the removed one.
@@ -214,6 +235,7 @@ impl History {
                 readings: Arc::new(self.readings.forgotten()),
                 old_subscriptions: Arc::clone(&self.old_subscriptions),
                 retention: self.retention.forgotten(),
+                old_sensors: Arc::clone(&self.old_sensors),
                 ..Self::default()
             };
         }

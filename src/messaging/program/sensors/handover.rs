@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Sensor, SensorTopic, payload};
 use crate::mqtt::Topic;
-use crate::program::{Event, ProgramState, SensorState, Setup};
+use crate::program::{Event, ProgramState, SensorName, SensorState, Setup};
 
 /// What the new process gets from the old one.
 #[derive(Debug, Clone)]
@@ -21,12 +21,34 @@ pub struct Handover {
 /// The programs whose own sensors an edit has changed, as they were before it. Brokers still keep
 /// their messages, which may not fit the new sensors.
 #[derive(Debug, Clone, Default)]
-pub struct OldPublishers(Vec<OldPublisher>);
+pub struct OldPublishers(Vec<OldSensors>);
 
+/// The sensors of a program and their topics, as they were before an edit.
 #[derive(Debug, Clone)]
-struct OldPublisher {
+pub struct OldSensors {
     sensors: Arc<[Sensor]>,
     topics: Arc<[SensorTopic]>,
+}
+
+impl OldSensors {
+    pub fn of(setup: &Setup) -> Self {
+        Self { sensors: Arc::clone(&setup.sensors), topics: Arc::clone(&setup.sensor_topics) }
+    }
+
+    /// The old and the new name of each sensor that the edit has renamed.
+    pub fn renamed<'a>(&'a self, new: &'a Setup) -> Vec<(&'a SensorName, &'a SensorName)> {
+        let names = self.sensors.iter().enumerate().filter_map(|(place, sensor)| {
+            Some((&sensor.name, &new.sensors[self.new_place(place, new)?].name))
+        });
+        names.filter(|(before, after)| before != after).collect()
+    }
+
+    /// Where a sensor is after the edit. Its key and its topic identify it, as they do at a broker.
+    fn new_place(&self, place: usize, new: &Setup) -> Option<usize> {
+        let wanted = identity(&self.sensors, &self.topics, place)?;
+        (0..new.sensors.len())
+            .find(|place| identity(&new.sensors, &new.sensor_topics, *place) == Some(wanted))
+    }
 }
 
 impl OldPublishers {
@@ -34,17 +56,13 @@ impl OldPublishers {
     pub fn among<'a>(edits: impl Iterator<Item = (&'a Setup, &'a Setup)>) -> Self {
         let own = |setup: &'a Setup| setup.sensors.iter().filter(|sensor| sensor.is_own());
         let changed = edits.filter(|(old, new)| own(old).ne(own(new)));
-        let all = changed.map(|(old, _)| OldPublisher {
-            sensors: Arc::clone(&old.sensors),
-            topics: Arc::clone(&old.sensor_topics),
-        });
-        Self(all.collect())
+        Self(changed.map(|(old, _)| OldSensors::of(old)).collect())
     }
 
     /// Whether one of them could have published this payload. The topic is not compared, because a
     /// bridge may have changed it.
     pub(super) fn may_have_sent(&self, payload: &[u8]) -> bool {
-        self.0.iter().any(|OldPublisher { sensors, topics }| {
+        self.0.iter().any(|OldSensors { sensors, topics }| {
             let mut published = topics.iter().filter(|topic| topic.publish);
             let is_possible = |(place, value): &(Option<usize>, Value)| {
                 place.is_none_or(|place| sensors[place].has(value))
@@ -70,8 +88,9 @@ pub(super) struct KeptState {
 impl Handover {
     /// `last` is what the program showed with its `old` setup.
     pub fn new(old: &Setup, last: &ProgramState, is_current: bool, new: &Setup) -> Self {
+        let old = OldSensors::of(old);
         let states = last.sensors().filter_map(|shown| {
-            let place = new_place(old, shown.place, new)?;
+            let place = old.new_place(shown.place, new)?;
             let value = value_of(&old.sensors[shown.place], shown)?;
             let sensor = &new.sensors[place];
             let fits = sensor.has(&value) || sensor.values == old.sensors[shown.place].values;
@@ -111,15 +130,13 @@ impl Handover {
     }
 }
 
-/// Where a sensor is after an edit. Its key and its topic identify it, as they do at a broker.
-fn new_place(old: &Setup, place: usize, new: &Setup) -> Option<usize> {
-    let wanted = identity(old, place)?;
-    (0..new.sensors.len()).find(|place| identity(new, *place) == Some(wanted))
-}
-
-fn identity(setup: &Setup, place: usize) -> Option<(&str, &Topic, bool)> {
-    let sensor = setup.sensors.get(place)?;
-    let first = setup.sensor_topics.iter().find(|topic| topic.has(place))?;
+fn identity<'a>(
+    sensors: &'a [Sensor],
+    topics: &'a [SensorTopic],
+    place: usize,
+) -> Option<(&'a str, &'a Topic, bool)> {
+    let sensor = sensors.get(place)?;
+    let first = topics.iter().find(|topic| topic.has(place))?;
     Some((&sensor.key, &first.topic, sensor.is_own()))
 }
 
