@@ -31,7 +31,7 @@ drag() {
 
 # picture FILE [OPTIONS OF CONVERT]
 picture() {
-    xdotool mousemove 450 8 sleep 0.3
+    xdotool mousemove 250 8 sleep 0.3
     import -window root "$work/picture.png"
     convert "$work/picture.png" "${@:2}" +repage +dither -colors 255 "$1"
 }
@@ -43,11 +43,11 @@ start openbox
 sleep 0.5
 
 # Sensor 2 fails, and is repaired while the bridge is cut.
-TWINBOARD_THEME=Dark start "$program" dual-board --data "$work/dark" --one-window
-sleep 12
-click 235 245 14
-click 850 108 6
-click 235 245 12
+TWINBOARD_THEME=Dark start "$program" dual-board --data "$work/dark"
+sleep 4
+click 226 140 2
+click 663 436 3
+click 226 140 4
 picture assets/cut-bridge.png
 kill "${processes[-1]}"
 sleep 1
@@ -59,7 +59,7 @@ kill "${processes[-1]}"
 sleep 1
 
 # The other systems, so many seconds after "Play demo".
-for shot in redundant-tree:22 cluster:18 gateway:14 primary-backup:31; do
+for shot in redundant-tree:22 cluster:16 gateway:14 primary-backup:31; do
     start "$program" "${shot%:*}" --data "$work/systems"
     sleep 4
     click 805 47 "${shot#*:}"
@@ -85,10 +85,10 @@ rm -rf "$work/twinboard"
 "$program" new "$work/exercise" --like own-program >/dev/null
 start "$program" "$work/exercise" --data "$work/own" --one-window
 sleep 4
-click 476 213 2
-click 230 240 1
-click 410 199 3
-click 130 199 1
+click 477 213 2
+click 124 190 1
+click 207 116 3
+click 110 116 1
 picture assets/own-program.png
 kill "${processes[-1]}"
 sleep 1
@@ -108,72 +108,77 @@ picture assets/own-config.png
 kill "${processes[-1]}"
 sleep 1
 
-# The page about the Lab. First sensor 2 and the broker's details, with a number on each region of the window.
+# The Lab is below the row of windows, and its map is a tab.
+lab=1364x455+1+308
+map=1364x332+1+388
+
+# The README's second step: sensor 5, "Stop" in the card 2 monitor, sensor 2, and "Start". Then "Why?".
 start "$program" dual-board --data "$work/lab"
-sleep 8
-click 172 243 12
-click 85 132 1
+sleep 4
+click 683 100 1
+click 790 38 1
+click 226 140 2
+click 683 203 5
+picture assets/dual-board.png
+picture assets/lab-windows.png -crop 1366x288+0+0
+click 1295 741 5
+picture assets/lab-why.png -crop "$lab"
+xdotool key Escape sleep 1
+# A number on each region, "Topics", "Packets", and the details of the card 1 monitor.
 marks=()
 number=0
-for place in 360,44 200,390 370,487 760,487 700,722; do
+for place in 195,38 370,332 450,372 170,600 900,741; do
     marks+=(-fill '#b0188c' -draw "translate $place circle 0,0 15,0"
         -fill white -draw "translate $place text -6,7 '$((++number))'")
 done
-picture assets/lab.png -pointsize 20 "${marks[@]}" -crop 1026x724+2+20
-# "Topics" and "Packets".
-click 103 487 1
-click 1003 487 1
-picture assets/lab-topics.png -crop 1026x225+2+68
-click 1003 88 1
-click 163 487 2
-picture assets/lab-packets.png -crop 1026x232+2+468
-# "Restart" in the window of the card 2 monitor, and "Why?".
-click 1326 238 3
-click 955 722 5
-picture assets/lab-why.png -crop 960x278+35+32
+picture assets/lab.png -pointsize 20 "${marks[@]}"
+click 380 140 1
+click 205 372 1
+picture assets/lab-topics.png -crop 1364x230+1+356
+click 266 372 2
+picture assets/lab-packets.png -crop 1364x364+1+356
+click 28 372
+click 110 436 1
+picture assets/lab-details.png -crop 1364x364+1+356
 # "Cut", and sensor 1.
 xdotool key Escape sleep 1
-click 620 104 1
-click 84 243 4
-picture assets/lab-header.png -crop 1026x48+2+20
-picture assets/lab-map.png -crop 1026x400+2+68
+click 663 436 1
+click 80 140 4
+picture assets/lab-header.png -crop 1364x48+1+308
+picture assets/lab-map.png -crop 1364x276+1+388
 kill "${processes[-1]}"
 sleep 1
 
 # "both" on the first rule, and "Add that bridge".
-start "$program" dual-board --data "$work/loop"
-sleep 8
-click 444 183 4
-click 925 722 7
-picture assets/loop.png -crop 1026x485+2+20
+start "$program" dual-board --data "$work/loop" --one-window
+sleep 4
+click 590 191 4
+click 1255 722 7
+picture assets/loop.png
 kill "${processes[-1]}"
 sleep 1
 
 # A click on sensor 2, and then on "Replay slowly".
 start "$program" dual-board --data "$work/data"
 sleep 4
-click 1200 90 2
-click 945 722 0
-for number in {10..54}; do
-    import -window root -crop 1026x400+2+68 +repage "$work/click$number.ppm"
+click 226 140 2
+click 1272 741 0
+for number in {10..69}; do
+    import -window root -crop "$map" +repage "$work/click$number.ppm"
     sleep 0.2
 done
 convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize assets/click.gif
-
-# "Restart" in the window of the card 2 monitor.
-sleep 18
-click 1346 238 2
-picture assets/dual-board.png
 kill "${processes[-1]}"
 sleep 1
 
 # "Slow motion", sensor 2, "Next", "Break here", and "Next" to the end.
 start "$program" dual-board --data "$work/handshake"
 sleep 6
-click 530 104 1
+click 565 436 1
+xdotool mousemove 250 298
 number=0
 for key in 2 n b n n n n; do
     xdotool key "$key" sleep 6
-    import -window root -crop 1026x236+2+508 +repage "$work/handshake$((number++)).ppm"
+    import -window root -crop 1364x407+1+356 +repage "$work/handshake$((number++)).ppm"
 done
 convert -delay 200 -loop 0 "$work"/handshake?.ppm "$work/handshake6.ppm" +dither -colors 64 -layers optimize assets/handshake.gif

@@ -240,7 +240,7 @@ fn use_the_page(address: &str, size: [u32; 2]) {
     chromium.wait_for("/title", |title| title == RIGHT);
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.touch("Click sensor 2 of Card 1 monitor");
-    chromium.wait_for("/title", |title| title.starts_with("Dual board: The displays are behind"));
+    chromium.wait_for("/title", |title| title.starts_with("Dual board: The bridge is cut, and"));
     chromium.touch("Click sensor 1 of Card 1 monitor");
     chromium.touch("Cut cable bridge_to_broker1");
     chromium.wait_for("/title", |title| title == RIGHT);

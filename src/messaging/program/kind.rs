@@ -12,9 +12,12 @@ use toml::Value;
 use super::console::Line;
 use super::fence::is_internal;
 use super::keys::{Entries, KeyMistake, Keys};
-use super::sensors::{TileReader, heartbeat};
+use super::sensors::{SensorTopic, TileReader, heartbeat, payload};
 use super::session::Session;
-use super::{ConnectOptions, Input, Link, Output, Program, ProgramState, SensorName, command};
+use super::{
+    ConnectOptions, Input, Link, Origin, Output, Program, ProgramState, SensorName, SensorState,
+    command,
+};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 
 /// A kind of program.
@@ -113,12 +116,12 @@ pub struct Setup {
     pub sensors: Arc<[super::sensors::Sensor]>,
     /// The topics that carry these sensors.
     #[doc(hidden)]
-    pub sensor_topics: Arc<[super::sensors::SensorTopic]>,
+    pub sensor_topics: Arc<[SensorTopic]>,
     #[doc(hidden)]
     pub heartbeats: Arc<heartbeat::Heartbeats>,
     /// The topics on which others set its sensors.
     #[doc(hidden)]
-    pub command_topics: Arc<[super::sensors::SensorTopic]>,
+    pub command_topics: Arc<[SensorTopic]>,
 }
 
 /// Who has written a program.
@@ -177,6 +180,22 @@ impl Setup {
     #[doc(hidden)]
     pub fn key_of(&self, sensor: &SensorName) -> Option<&str> {
         self.sensor_keys.get(sensor).map(String::as_str)
+    }
+
+    /// The states of its sensors in a payload on one of its `sensor_topics`, as it would read them.
+    /// A sensor that the payload lacks is unknown. None if it would ignore the message.
+    #[doc(hidden)]
+    pub fn states_in(&self, topic: &SensorTopic, payload: &[u8]) -> Option<Vec<SensorState>> {
+        let found = payload::parse_with_failures(payload, topic, &self.sensors, false).ok()?;
+        let states = topic.keys.iter().filter_map(|(_, place)| *place).map(|place| {
+            let sensor = &self.sensors[place];
+            let mut state = sensor.unknown(place);
+            if let Some((_, value)) = found.iter().find(|(known, _)| *known == Some(place)) {
+                sensor.show(&mut state, value, Origin::Restored, Duration::ZERO);
+            }
+            state
+        });
+        Some(states.collect())
     }
 
     /// Whether it is a counter that waits for its tallies in simulated time, too.

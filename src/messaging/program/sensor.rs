@@ -36,6 +36,21 @@ impl SensorName {
             None => self.0.to_string(),
         }
     }
+
+    /// The number that people see in its [label](Self::label): 2 for both `2` and `sensor2`.
+    #[doc(hidden)]
+    pub fn shown_number(&self) -> Option<u8> {
+        Self::from(self.0.strip_prefix("sensor").unwrap_or(&self.0)).number()
+    }
+
+    /// For a tile or the start of a sentence: "Sensor 2". Any other name stays as it was typed.
+    #[doc(hidden)]
+    pub fn label(&self) -> String {
+        match self.shown_number() {
+            Some(number) => format!("Sensor {number}"),
+            None => self.0.to_string(),
+        }
+    }
 }
 
 impl From<u8> for SensorName {
@@ -256,6 +271,15 @@ pub fn plain_text(value: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_numbered_sensor_has_a_label_other_than_its_name() {
+        let label = |name: &str| SensorName::from(name).label();
+        assert_eq!(["2", "sensor7"].map(label), ["Sensor 2", "Sensor 7"]);
+        for typed in ["DS18B20", "pH", "BME280", "co2_level", "Pump #2", "sensor07", "éCO2"] {
+            assert_eq!(label(typed), typed);
+        }
+    }
 
     #[test]
     fn numbers_stay_numbers() {

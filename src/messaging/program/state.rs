@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Event;
-use super::sensor::SensorState;
+use super::sensor::{Liveness, SensorState};
 use crate::mqtt::Topic;
 
 /// Everything that a program shows. All times are times of its world.
@@ -23,7 +23,7 @@ pub struct ProgramState {
     pub updated: Option<Duration>,
     /// Whether all that the broker kept has arrived. Until then, own sensors may be unknown.
     pub restored: bool,
-    /// A sentence about what the program waits for or could not know; may be empty.
+    /// A sentence about what the program waits for; may be empty.
     pub note: String,
     /// Whether the bridge is connected, and since when; only for programs that show sensors of other boards.
     pub bridge: Option<(bool, Duration)>,
@@ -258,6 +258,21 @@ impl ProgramState {
         if names.is_empty() { None } else { Some(names) }
     }
 
+    /// What the program itself knows that could keep a change of another board's sensor from it.
+    #[doc(hidden)]
+    pub fn doubt(&self, sensor: &SensorState) -> Option<Doubt> {
+        if sensor.of.is_none() || sensor.state.is_none() {
+            return None;
+        }
+        let (reason, since) = match (sensor.liveness(), &self.connection, self.bridge) {
+            (Liveness::Gone { since }, ..) => (DoubtReason::NoHeartbeat, since),
+            (_, ConnectionState::Offline { since, .. }, _) => (DoubtReason::Offline, *since),
+            (.., Some((false, since))) if sensor.needs_bridge => (DoubtReason::BridgeIsDown, since),
+            _ => return None,
+        };
+        Some(Doubt { reason, since })
+    }
+
     /// How many sensors are OK, KO and unknown.
     pub fn counts(&self) -> (usize, usize, usize) {
         let count = |state| self.sensors().filter(|sensor| sensor.state == state).count();
@@ -269,6 +284,23 @@ impl ProgramState {
         self.ignored = Some(IgnoredMessage { at, topic: topic.to_owned(), reason });
         self.ignored_count += 1;
     }
+}
+
+/// Why a state that a program shows may be out of date, and since when.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct Doubt {
+    pub reason: DoubtReason,
+    pub since: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum DoubtReason {
+    NoHeartbeat,
+    Offline,
+    /// The program's broker has said so on its `$SYS` topic.
+    BridgeIsDown,
 }
 
 /// A program's connection to its broker.

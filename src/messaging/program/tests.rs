@@ -268,7 +268,7 @@ fn for_card2_the_topic_card1_counts_more_than_all() {
     let expected = r#"{"sensor_1": false, "sensor_2": false, "sensor_3": null, "sensor_4": false, "sensor_5": true, "sensor_6": true}"#;
     assert_eq!(bench.return_fence(), published_on_all(expected));
     assert_eq!(bench.origin(5).map(|(origin, _)| origin), Some(Origin::Assumed));
-    assert!(bench.state().note.contains("sensors 5, 6"), "{}", bench.state().note);
+    assert_eq!(bench.origin(6).map(|(origin, _)| origin), Some(Origin::Assumed));
     assert!(bench.state().note.contains("sensor 3 unknown"), "{}", bench.state().note);
     // Its own message changes nothing, and sensors/all never overwrites a known state.
     assert_eq!(bench.receive(ALL_TOPIC, expected), []);

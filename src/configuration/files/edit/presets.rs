@@ -43,7 +43,7 @@ impl Folder {
             !was_used(*number)
                 && all
                     .iter()
-                    .all(|sensor| sensor.name.number() != Some(*number) && sensor.key != key)
+                    .all(|sensor| sensor.name.shown_number() != Some(*number) && sensor.key != key)
         };
         let number = (1..=u8::MAX).find(is_free).ok_or("no number is left for a sensor")?;
         let last = self.own_sensors(program).pop().ok_or("it has no sensors of its own")?;
@@ -82,7 +82,7 @@ impl Folder {
         let old = self.own_sensors(program).into_iter().nth(at).ok_or("the sensor is gone")?;
         let is_namesake = |other: &Sensor| {
             other.name != old.name
-                && other.name.as_str().to_lowercase() == name.as_str().to_lowercase()
+                && other.name.label().to_lowercase() == name.label().to_lowercase()
         };
         if self.described_sensors(|_| true).iter().any(is_namesake) {
             return Err(format!("there is a sensor \"{name}\" already"));

@@ -160,11 +160,7 @@ fn of_sensor(
         last.map_or_else(|| way.end(), |last| way.delivered(&viewers, last))
     };
     let position = way.with_account(position, missing.is_none() && !tiles.is_empty());
-    let mut fate = Fate::new(
-        &way,
-        format!("{} = {}", names::in_words(&sensor.title()), state.words()),
-        position,
-    );
+    let mut fate = Fate::new(&way, format!("{} = {}", sensor.label(), state.words()), position);
     if let Some(tile) = missing
         && matches!(state.origin, Some((Origin::Measured, _)))
     {

@@ -10,8 +10,8 @@
 use std::time::Duration;
 
 use twinboard_messaging::mqtt::Topic;
-use twinboard_messaging::program::sensor::Liveness;
-use twinboard_messaging::program::{ConnectionState, SensorState};
+use twinboard_messaging::program::SensorState;
+use twinboard_messaging::program::state::DoubtReason;
 
 use super::crossing::{Crossings, Sources, sources};
 use crate::world::snapshot::{CableState, ProgramView, RunState};
@@ -29,11 +29,9 @@ impl Crossings<'_> {
         if is_own_sensor || sensor.state.is_none() {
             return None;
         }
-        if let Liveness::Gone { since } = sensor.liveness() {
-            return Some(since);
-        }
-        if let ConnectionState::Offline { since, .. } = state.connection {
-            return Some(since);
+        let doubt = state.doubt(sensor);
+        if let Some(doubt) = doubt.filter(|doubt| doubt.reason != DoubtReason::BridgeIsDown) {
+            return Some(doubt.since);
         }
         // The recorded reading knows which device has published the state. It may have dropped out.
         let reading = self.snapshot.lab.history.readings.get(&program.name, &sensor.name);
@@ -41,10 +39,7 @@ impl Crossings<'_> {
             return Some(device.since);
         }
         // What the program itself knows of its broker's bridge, from the bridge's notifications.
-        let bridge_down_since = match state.bridge {
-            Some((is_up, since)) if !is_up && sensor.needs_bridge => Some(since),
-            _ => None,
-        };
+        let bridge_down_since = doubt.map(|doubt| doubt.since);
         // Of an external broker, the lab sees neither the bridge nor who publishes behind it.
         let broker = self.snapshot.broker_of(program);
         let is_remote = broker

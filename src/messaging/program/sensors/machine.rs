@@ -34,7 +34,7 @@ use super::read::ReadRules;
 use super::remote::Remote;
 use super::send_window::SendWindow;
 use super::values::next_value;
-use super::{SensorSettings, SensorTopic, Values};
+use super::{SensorSettings, SensorTopic};
 use crate::defect::{self, Defect};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::clicks::Clicks;
@@ -565,7 +565,7 @@ impl Sensors {
         };
     }
 
-    /// What the program still waits for after the fence, or could not know; may be empty.
+    /// What the program still waits for after the fence; may be empty.
     fn waiting_note(&self) -> String {
         let mut topics = self.settings.topics.iter().zip(&self.topics);
         if !self.has_own() {
@@ -588,22 +588,12 @@ impl Sensors {
                 "Nothing to restore for {unknown}: waiting for a message on {topic}, or for a click."
             );
         }
-        let is_assumed =
-            |sensor: &&SensorState| matches!(sensor.origin, Some((Origin::Assumed, _)));
-        let assumed = list(self.state.own_sensors.iter().filter(is_assumed));
-        let mut notes = Vec::new();
-        if !assumed.is_empty() {
-            let mut sensors = self.settings.sensors.iter();
-            let has_only_switches = sensors.all(|sensor| sensor.values == Values::Switch);
-            let default = if has_only_switches { "OK" } else { "the start values" };
-            notes.push(format!("Nothing to restore, so {assumed} started with {default}."));
-        }
         if let Some(first) = remote.first()
             && let Some((topic, _)) = topics.find(|(topic, _)| topic.has(first.place))
         {
-            notes.push(format!("Waiting for {}: {} unknown.", source(topic), list(remote.iter())));
+            return format!("Waiting for {}: {} unknown.", source(topic), list(remote.iter()));
         }
-        notes.join(" ")
+        String::new()
     }
 }
 

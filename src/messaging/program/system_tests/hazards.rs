@@ -99,7 +99,7 @@ fn a_click_with_the_bridge_cut_survives_a_restart_of_card_1() {
 }
 
 #[test]
-fn at_the_first_start_sensors_are_ok_with_a_note() {
+fn at_the_first_start_sensors_wait_for_the_other_board_and_then_get_their_defaults() {
     let mut model = Model::new(5);
     start(&mut model, &[Part::Broker1, Part::Card1]);
     model.run();
@@ -115,11 +115,7 @@ fn at_the_first_start_sensors_are_ok_with_a_note() {
     model.run();
     model.check();
     assert!(matches!(model.state(CARD1_SLOT).own_sensors[0].origin, Some((Origin::Assumed, _))));
-    assert!(
-        model.state(CARD1_SLOT).note.contains("started with OK"),
-        "{}",
-        model.state(CARD1_SLOT).note
-    );
+    assert_eq!(model.state(CARD1_SLOT).note, "");
 }
 
 #[test]
@@ -178,15 +174,16 @@ fn running_programs_restore_what_erased_brokers_lost() {
 }
 
 #[test]
-fn a_note_names_states_that_cannot_be_restored() {
+fn own_states_that_cannot_be_restored_are_defaults_and_a_note_names_the_others() {
     // An erased broker 2 looks like a new one. Broker 1 has sensors/all, but the bridge sends it
     // only from broker 2 to broker 1.
     let mut model = Model::new(9);
     start(&mut model, &[Part::Broker2, Part::Card2]);
     model.run();
-    let note = &model.state(CARD2_SLOT).note;
-    assert!(note.contains("Nothing to restore, so sensors 4, 5, 6 started with OK"), "{note}");
-    assert!(note.contains("Waiting for sensors/card1 from board 1"), "{note}");
+    let state = model.state(CARD2_SLOT);
+    let origins = state.own_sensors.iter().map(|sensor| sensor.origin.map(|(origin, _)| origin));
+    assert_eq!(origins.collect::<Vec<_>>(), [Some(Origin::Assumed); 3]);
+    assert_eq!(state.note, "Waiting for sensors/card1 from board 1: sensors 1, 2, 3 unknown.");
 }
 
 /// The old state of a broker is restored while its program waits with unknown sensors.

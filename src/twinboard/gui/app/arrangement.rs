@@ -1,20 +1,17 @@
-//! Computes where the windows open. The programs' windows ("monitors") stand side by side above the
-//! Lab. On the screen of a laptop, they stand one below the other beside it. This file only
-//! computes; `geometries` moves the windows.
+//! Computes where the windows open. The programs' windows ("monitors") stand in a row above the Lab.
+//! This file only computes; `geometries` moves the windows.
 //!
 //! ```text
-//! +--------+--------+---------+      +----------------+--------+
-//! | board  | board  | display |      | Lab            | board  |
-//! |        |        |         |      |                +--------+
-//! +--------+--------+---------+      |                | board  |
-//! | Lab                       |      |                +--------+
-//! +---------------------------+      |                | display|
-//!                                    +----------------+--------+
+//! +--------+--------+---------+
+//! | card 1 | card 2 | display |
+//! +--------+--------+---------+
+//! | Lab                       |
+//! +---------------------------+
 //! ```
 
 use std::collections::BTreeMap;
 
-use egui::{Pos2, Rect, Vec2, pos2, vec2};
+use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::NodeName;
 use twinboard_execution::world::Snapshot;
@@ -32,15 +29,20 @@ pub(crate) struct Screen {
     pub size: Vec2,
     /// The part that panels and taskbars leave free, in points.
     pub area: Rect,
+    /// The whole height, in points.
+    pub height: f32,
+    /// What the title bar and the borders add to the size of a window, in points.
+    pub frame: Vec2,
     /// False where the desktop chooses the positions of windows: on Wayland, and with tiling window managers.
     pub can_place: bool,
 }
 
-#[cfg(test)]
 impl Screen {
     /// A screen without panels, on which windows can be placed.
+    #[cfg(any(test, target_os = "linux"))]
     pub(crate) fn plain(size: Vec2) -> Self {
-        Self { size, area: Rect::from_min_size(Pos2::ZERO, size), can_place: true }
+        let area = Rect::from_min_size(Pos2::ZERO, size);
+        Self { size, area, height: size.y, frame: USUAL_FRAME, can_place: true }
     }
 }
 
@@ -55,9 +57,9 @@ pub(crate) struct Geometry {
 
 #[cfg(test)]
 impl Geometry {
-    /// The window with its title bar.
+    /// The window with the usual frame.
     pub(crate) fn outer_rect(self) -> Rect {
-        Rect::from_min_size(self.pos.expect("a position"), self.size + vec2(0.0, TITLE_BAR))
+        Rect::from_min_size(self.pos.expect("a position"), self.size + USUAL_FRAME)
     }
 }
 
@@ -72,18 +74,18 @@ pub(crate) struct Arrangement {
 
 /// A window with many sensors can be made as low as this, and scrolls then; in points.
 const SCROLLING_HEIGHT: f32 = 260.0;
-/// Height of a window's title bar in points, a little more than most systems need.
-const TITLE_BAR: f32 = 38.0;
+/// A window's frame, if the desktop does not tell it. Few title bars are higher.
+pub(super) const USUAL_FRAME: Vec2 = vec2(2.0, 38.0);
+/// The distance of a single window from the edges of the work area, in points.
 const GAP: f32 = 6.0;
-/// The width of the windows beside the Lab, in points.
-const COLUMN_WIDTH: f32 = 330.0;
-/// A work area that is lower than this has no room for the Lab below the monitors.
-const MIN_HEIGHT_FOR_ROW: f32 = 1000.0;
-const LAB_MAX: Vec2 = vec2(1918.0, 800.0);
-/// A window above the Lab gets at most so many times the width that its program asks for.
-const MAX_STRETCH: f32 = 1.5;
-/// The largest part of the work area's height that the windows above the Lab take.
-const MAX_ROW_PART: f32 = 0.46;
+/// The least and the usual part of the screen's height that the row takes, with its title bars.
+const ROW_PART: Rangef = Rangef { min: 1.0 / 3.0, max: 3.0 / 8.0 };
+/// A Lab of this height shows the dual board's map without scrolling; in points.
+const LAB_HEIGHT: f32 = 394.0;
+/// In simulated time, the Lab needs this much more; in points.
+const TIME_BAR: f32 = 40.0;
+/// A lower Lab is of no use, so it becomes the only window; in points.
+const MIN_LAB_HEIGHT: f32 = 330.0;
 
 /// The size of a program's window when it is opened for the first time.
 pub(crate) fn default_size(program: &ProgramView) -> Vec2 {
@@ -100,7 +102,9 @@ pub(crate) fn min_size(program: &ProgramView) -> Vec2 {
 /// The size of the Lab if it is the only window in a work area of this size.
 pub(crate) fn one_window_size(area: Option<Vec2>) -> Vec2 {
     let wanted = vec2(1900.0, 1060.0);
-    area.map_or(vec2(1340.0, wanted.y), |area| wanted.min(area - vec2(2.0 * GAP, TITLE_BAR + GAP)))
+    area.map_or(vec2(1340.0, wanted.y), |area| {
+        wanted.min(area - vec2(2.0 * GAP, USUAL_FRAME.y + GAP))
+    })
 }
 
 /// The position and size of the Lab if it is the only window.
@@ -115,24 +119,30 @@ pub(crate) fn one_window(screen: Option<Screen>) -> Geometry {
 
 /// Arranges all windows on a screen. Without a screen, it sets only the sizes.
 pub(crate) fn arrange(snapshot: &Snapshot, screen: Option<Screen>) -> Arrangement {
-    let programs = snapshot.programs().map(|(_, program)| program);
-    let programs: Vec<_> = programs.filter(|program| program.setup.has_window_content()).collect();
-    if !snapshot.system.windows || programs.is_empty() {
+    let programs = programs_with_windows(snapshot);
+    if programs.is_empty() {
         return Arrangement { monitors: BTreeMap::new(), lab: one_window(screen) };
     }
-    let Some(Screen { area, can_place, .. }) = screen else {
+    let Some(screen) = screen else {
         let geometry = |size| Geometry { pos: None, size };
         let monitors =
             programs.iter().map(|program| (program.name.clone(), geometry(default_size(program))));
         return Arrangement { monitors: monitors.collect(), lab: geometry(vec2(1300.0, 560.0)) };
     };
-    let mut arrangement = beside(&programs, area).unwrap_or_else(|| above(&programs, area));
-    if !can_place {
+    let lab_height = LAB_HEIGHT + if snapshot.run_status.is_some() { TIME_BAR } else { 0.0 };
+    let mut arrangement = row_above_lab(&programs, screen, lab_height);
+    if !screen.can_place {
         for window in arrangement.monitors.values_mut().chain([&mut arrangement.lab]) {
             window.pos = None;
         }
     }
     arrangement
+}
+
+/// The programs whose windows open together with the Lab.
+pub(super) fn programs_with_windows(snapshot: &Snapshot) -> Vec<&ProgramView> {
+    let programs = snapshot.programs().map(|(_, program)| program);
+    programs.filter(|it| snapshot.system.windows && it.setup.has_window_content()).collect()
 }
 
 /// Whether all windows can open without covering each other. If not, they are shown in one.
@@ -146,7 +156,10 @@ pub(crate) fn can_separate(snapshot: &Snapshot, screen: Option<Screen>) -> bool 
         return true;
     }
     let can_place = screen.is_none_or(|screen| screen.can_place);
-    can_place && lab.size.x >= NARROW && snapshot.programs().all(fits)
+    can_place
+        && lab.size.x >= NARROW
+        && lab.size.y >= MIN_LAB_HEIGHT
+        && snapshot.programs().all(fits)
 }
 
 /// The height of a window that shows all sensors of its program. Unlike [`min_size`], it does not
@@ -159,51 +172,23 @@ fn sensors_height(program: &ProgramView) -> f32 {
     sensors::least_height(program, Sizes::DESKTOP) + theme::window_frame().total_margin().sum().y
 }
 
-/// The windows side by side, together as wide as the Lab below them.
-fn above(programs: &[&ProgramView], area: Rect) -> Arrangement {
-    let width = (area.width() - 2.0).min(LAB_MAX.x);
-    let sizes = || programs.iter().map(|program| default_size(program));
-    let scale = ((width + GAP) / sizes().map(|size| size.x).sum::<f32>()).min(MAX_STRETCH);
-    let tallest = sizes().map(|size| size.y).fold(0.0, f32::max);
-    let height = tallest.min((area.height() * MAX_ROW_PART).floor() - TITLE_BAR - GAP);
-    let corner = area.min + vec2(((area.width() - 2.0 - width) / 2.0).floor(), 0.0);
-    let mut pos = corner;
-    let monitors = programs.iter().zip(sizes()).map(|(program, size)| {
-        let size = vec2((size.x * scale).floor() - GAP, height);
-        let geometry = Geometry { pos: Some(pos), size };
-        pos.x += size.x + GAP;
-        (program.name.clone(), geometry)
+/// The windows side by side and equally large, and the Lab in the rest of the work area. The row
+/// gives up some of its usual height if the Lab would get less than `lab_height`.
+fn row_above_lab(programs: &[&ProgramView], screen: Screen, lab_height: f32) -> Arrangement {
+    let Screen { area, frame, .. } = screen;
+    let needed = programs.iter().map(|program| least_height(program)).fold(0.0, f32::max);
+    let row_height = (area.height() - lab_height - frame.y)
+        .clamp(ROW_PART.min * screen.height, ROW_PART.max * screen.height)
+        .max(needed + frame.y)
+        .ceil();
+    let (row, lab) = area.split_top_bottom_at_y(area.top() + row_height);
+    let inside = |outer: Rect| Geometry { pos: Some(outer.min), size: outer.size() - frame };
+    let edge = |index| row.left() + (row.width() * times(index) / times(programs.len())).round();
+    let monitors = programs.iter().enumerate().map(|(index, program)| {
+        let place = Rect::from_x_y_ranges(edge(index)..=edge(index + 1), row.y_range());
+        (program.name.clone(), inside(place))
     });
-    let top = height + TITLE_BAR + GAP;
-    let size = vec2(width, (area.height() - top - TITLE_BAR).min(LAB_MAX.y));
-    let lab = Geometry { pos: Some(corner + vec2(0.0, top)), size };
-    Arrangement { monitors: monitors.collect(), lab }
-}
-
-/// The windows one below the other at the right edge, and the Lab beside them. `None` if they do not fit, or if the
-/// screen is high enough for [`above`].
-fn beside(programs: &[&ProgramView], area: Rect) -> Option<Arrangement> {
-    let frame = TITLE_BAR + GAP;
-    let least: Vec<_> = programs.iter().map(|program| least_height(program) + frame).collect();
-    if area.height() >= MIN_HEIGHT_FOR_ROW || least.iter().sum::<f32>() > area.height() {
-        return None;
-    }
-    let mut pos = pos2(area.right() - COLUMN_WIDTH - 2.0, area.top());
-    let lab_size = vec2(pos.x - area.left() - GAP, area.height() - frame);
-    let heights = share_height(&least, area.height());
-    let monitors = programs.iter().zip(heights).map(|(program, height)| {
-        let geometry = Geometry { pos: Some(pos), size: vec2(COLUMN_WIDTH, height - frame) };
-        pos.y += height;
-        (program.name.clone(), geometry)
-    });
-    let lab = Geometry { pos: Some(area.min), size: lab_size };
-    Some(Arrangement { monitors: monitors.collect(), lab })
-}
-
-/// Gives each window its least height, and an equal part of the room that is left.
-fn share_height(least: &[f32], room: f32) -> Vec<f32> {
-    let more = ((room - least.iter().sum::<f32>()) / times(least.len())).floor().max(0.0);
-    least.iter().map(|height| height + more).collect()
+    Arrangement { monitors: monitors.collect(), lab: inside(lab) }
 }
 
 #[cfg(test)]
@@ -212,7 +197,7 @@ mod tests {
     use crate::gui::fixtures;
 
     #[test]
-    fn windows_do_not_overlap_nor_leave_the_work_area() {
+    fn the_row_has_a_third_of_the_screen_and_no_window_overlaps_or_leaves_the_work_area() {
         let snapshot = fixtures::dual_board();
         let sizes =
             [(3840, 2160), (1920, 1200), (1920, 1080), (1366, 768), (1280, 720), (1024, 768)];
@@ -229,6 +214,10 @@ mod tests {
                 let Arrangement { monitors, lab } = arrange(&snapshot, screen);
                 let rects: Vec<_> =
                     monitors.into_values().chain([lab]).map(Geometry::outer_rect).collect();
+                for monitor in &rects[..3] {
+                    assert!(3.0 * monitor.height() >= height, "{area}: {monitor}");
+                    assert_eq!(monitor.y_range(), Rangef::new(area.top(), rects[3].top()));
+                }
                 for (index, one) in rects.iter().enumerate() {
                     assert!(area.contains_rect(*one), "{area}: {one}");
                     for other in &rects[index + 1..] {

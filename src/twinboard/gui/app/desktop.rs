@@ -27,6 +27,11 @@ use crate::gui::{Choice, Scenarios, Source, THEME, icon};
 /// How long the world may be silent while it stops its brokers.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How often, and how long each time, the windows wait for the desktop to put a frame around the
+/// Lab. Some desktops never do.
+const FRAME_WAITS: u64 = 10;
+const FRAME_WAIT: Duration = Duration::from_millis(35);
+
 /// How the windows open.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
@@ -194,9 +199,17 @@ struct DesktopApp<'a> {
 impl eframe::App for DesktopApp<'_> {
     /// This also runs while the Lab is out of sight, and `ui` does not.
     fn logic(&mut self, ctx: &Context, frame: &mut Frame) {
-        self.app.geometries.screen = self.platform.screen(ctx, frame);
-        if !self.app.geometries.are_placed() {
-            self.app.geometries.monitors = platform::monitors(ctx, frame);
+        let has_frame = self.platform.measure_frame(ctx);
+        let geometries = &mut self.app.geometries;
+        geometries.screen = self.platform.screen(ctx, frame);
+        if !geometries.are_placed() && self.app.only_program.is_none() {
+            geometries.monitors = platform::monitors(ctx, frame);
+            geometries.awaits_frame = !has_frame
+                && geometries.screen.is_some_and(|screen| screen.can_place)
+                && ctx.cumulative_frame_nr() < FRAME_WAITS;
+            if geometries.awaits_frame {
+                ctx.request_repaint_after(FRAME_WAIT);
+            }
         }
         self.app.tick(ctx);
         self.platform.need_frame(frame, self.app.has_windows_to_open_or_close());

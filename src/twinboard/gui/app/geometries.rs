@@ -12,6 +12,7 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::ProgramView;
 
 use super::arrangement::{self, Geometry, Screen};
+use super::earlier_places;
 use super::monitors::Monitors;
 
 /// The storage keys.
@@ -21,6 +22,8 @@ const SCREEN_KEY: &str = "screen";
 const PURPOSE_KEY: &str = "purpose";
 /// The key for whether the Lab is the only window. Settings that are stored already have this name.
 const ONE_WINDOW_KEY: &str = "docked";
+/// The key for whether the default places were those of today. Earlier releases do not save it.
+const HAS_ROW_KEY: &str = "row";
 /// The key under which eframe saves the geometry of the Lab.
 const LAB_KEY: &str = "window";
 
@@ -44,12 +47,16 @@ pub(crate) struct Geometries {
     saved: Option<Saved>,
     /// Whether eframe has restored the Lab. It saves that geometry only during a frame of the Lab,
     /// so a killed start may have left all others without it.
-    pub is_lab_restored: bool,
+    is_lab_restored: bool,
+    /// Where an earlier release has put the Lab, if that has saved the geometries.
+    earlier_lab: Option<Geometry>,
+    /// Whether the desktop has yet to tell how large a window's frame is.
+    pub awaits_frame: bool,
     /// `None` until [`Self::restore`] has run.
     purpose: Option<Purpose>,
     /// Where the Lab was before it became the only window.
     beside_others: Option<Geometry>,
-    /// Where the Lab goes as soon as it is no longer maximized.
+    /// Where the Lab goes as soon as it no longer fills the screen.
     lab_target: Option<Geometry>,
 }
 
@@ -60,6 +67,7 @@ struct Saved {
     /// Older versions did not save it.
     purpose: Option<Purpose>,
     is_one_window: bool,
+    has_earlier_defaults: bool,
 }
 
 /// The situation that geometries were made for, apart from the size of the screen. In another one, saved geometries are
@@ -82,6 +90,7 @@ impl Geometries {
                 screen_size: eframe::get_value(storage, SCREEN_KEY).flatten(),
                 purpose: eframe::get_value(storage, PURPOSE_KEY),
                 is_one_window: eframe::get_value(storage, ONE_WINDOW_KEY).unwrap_or_default(),
+                has_earlier_defaults: storage.get_string(HAS_ROW_KEY).is_none(),
             }),
             _ => None,
         };
@@ -101,6 +110,8 @@ impl Geometries {
             last_known: geometries,
             saved,
             is_lab_restored: storage.is_some_and(|storage| storage.get_string(LAB_KEY).is_some()),
+            earlier_lab: None,
+            awaits_frame: false,
             purpose: None,
             beside_others: None,
             lab_target: None,
@@ -117,6 +128,7 @@ impl Geometries {
         eframe::set_value(storage, SCREEN_KEY, &self.screen.map(|screen| screen.size));
         eframe::set_value(storage, PURPOSE_KEY, purpose);
         eframe::set_value(storage, ONE_WINDOW_KEY, &is_one_window);
+        eframe::set_value(storage, HAS_ROW_KEY, &true);
     }
 
     /// Where this program's window opens.
@@ -169,6 +181,9 @@ impl Geometries {
         self.initial.retain(|name, geometry| {
             self.monitors.have_within_reach(*geometry, self.scales.get(name).copied())
         });
+        if saved.as_ref().is_some_and(|saved| saved.has_earlier_defaults) {
+            self.forget_earlier_defaults(snapshot);
+        }
         self.scales.retain(|name, _| self.initial.contains_key(name));
         self.last_known.clone_from(&self.initial);
         for (name, geometry) in arrangement::arrange(snapshot, self.screen).monitors {
@@ -176,6 +191,22 @@ impl Geometries {
         }
         self.purpose = Some(purpose);
         saved.map(|saved| saved.is_one_window)
+    }
+
+    /// Forgets the places of the windows that the user has left where an earlier release opened them.
+    fn forget_earlier_defaults(&mut self, snapshot: &Snapshot) {
+        let earlier = self.screen.and_then(|it| earlier_places::arrangement(snapshot, it.area));
+        let Some(earlier) = earlier else { return };
+        self.initial.retain(|name, saved| {
+            !earlier.monitors.get(name).is_some_and(|old| earlier_places::is_at(*saved, *old))
+        });
+        self.earlier_lab = Some(earlier.lab);
+    }
+
+    /// Whether the Lab has opened where the last start left it, and not at an earlier release's default place.
+    pub(crate) fn has_lab_place(&self, ctx: &Context) -> bool {
+        let places = geometry_of(ctx, ViewportId::ROOT).zip(self.earlier_lab);
+        self.is_lab_restored && !places.is_some_and(|(lab, old)| earlier_places::is_at(lab, old))
     }
 
     /// Gives the Lab its first place.
@@ -256,7 +287,7 @@ impl Geometries {
             }
         }
         if let Some(lab) = self.lab_target
-            && !is_maximized(ctx, ViewportId::ROOT)
+            && !fills_screen(ctx, ViewportId::ROOT)
         {
             self.lab_target = None;
             move_to(ctx, ViewportId::ROOT, lab);
@@ -272,8 +303,7 @@ impl Geometries {
     }
 
     fn move_lab(&mut self, ctx: &Context, geometry: Geometry) {
-        // Desktops ignore a new size until the window is no longer maximized.
-        self.lab_target = if is_maximized(ctx, ViewportId::ROOT) { Some(geometry) } else { None };
+        self.lab_target = if fills_screen(ctx, ViewportId::ROOT) { Some(geometry) } else { None };
         move_to(ctx, ViewportId::ROOT, geometry);
     }
 
@@ -303,7 +333,17 @@ fn is_maximized(ctx: &Context, viewport: ViewportId) -> bool {
         .unwrap_or_default()
 }
 
-/// `None` if the window is minimized or maximized.
+pub(super) fn is_fullscreen(ctx: &Context, viewport: ViewportId) -> bool {
+    ctx.input(|input| input.raw.viewports.get(&viewport).and_then(|info| info.fullscreen))
+        .unwrap_or_default()
+}
+
+/// Whether the desktop ignores a new size for the window.
+fn fills_screen(ctx: &Context, viewport: ViewportId) -> bool {
+    is_maximized(ctx, viewport) || is_fullscreen(ctx, viewport)
+}
+
+/// `None` if the window is minimized or fills the screen.
 fn geometry_of(ctx: &Context, viewport: ViewportId) -> Option<Geometry> {
     let info = ctx.input(|input| input.raw.viewports.get(&viewport).cloned())?;
     if [info.minimized, info.maximized, info.fullscreen].contains(&Some(true)) {
@@ -318,6 +358,9 @@ fn move_to(ctx: &Context, viewport: ViewportId, geometry: Geometry) {
     // A maximized Lab would stay in front of the other windows.
     if is_maximized(ctx, viewport) {
         ctx.send_viewport_cmd_to(viewport, ViewportCommand::Maximized(false));
+    }
+    if is_fullscreen(ctx, viewport) {
+        ctx.send_viewport_cmd_to(viewport, ViewportCommand::Fullscreen(false));
     }
     ctx.send_viewport_cmd_to(viewport, ViewportCommand::InnerSize(geometry.size));
     if let Some(pos) = geometry.pos {
@@ -412,6 +455,52 @@ mod tests {
                 assert!(!start(first, &mut storage));
                 assert_eq!(start(second, &mut storage), first == second, "{first}, {second}");
             }
+        }
+    }
+
+    /// The places are those that the release f6fa738e has saved after a first start.
+    #[test]
+    fn windows_at_the_default_places_of_an_earlier_release_join_the_row() {
+        let snapshot = fixtures::dual_board();
+        let at = |[x, y, width, height]: [f32; 4]| Geometry {
+            pos: Some(Pos2::new(x, y)),
+            size: vec2(width, height),
+        };
+        let column = [
+            [1034.0, 0.0, 330.0, 153.0],
+            [1034.0, 197.0, 330.0, 232.0],
+            [1034.0, 473.0, 330.0, 251.0],
+        ];
+        let row =
+            [[0.0, 0.0, 586.0, 452.0], [592.0, 0.0, 586.0, 452.0], [1184.0, 0.0, 734.0, 452.0]];
+        for (size, monitors, lab) in [
+            (vec2(1366.0, 768.0), column, [0.0, 0.0, 1028.0, 724.0]),
+            (vec2(1920.0, 1080.0), row, [0.0, 496.0, 1918.0, 546.0]),
+        ] {
+            let screen = Some(Screen::plain(size));
+            let names = snapshot.programs().map(|(_, program)| program.name.clone());
+            let mut saved: BTreeMap<_, _> = names.zip(monitors.map(at)).collect();
+            // The user has moved the display down.
+            let display = saved.last_entry().expect("a window").into_mut();
+            display.pos = display.pos.map(|pos| pos + vec2(0.0, 10.0));
+            let mut expected = arrangement::arrange(&snapshot, screen).monitors;
+            expected.extend(saved.clone().pop_last());
+
+            let mut storage = fixtures::MemoryStorage::default();
+            eframe::set_value(&mut storage, KEY, &saved);
+            eframe::set_value(&mut storage, SCREEN_KEY, &Some(size));
+            let start = |storage: &fixtures::MemoryStorage| {
+                let mut geometries = Geometries { screen, ..Geometries::load(Some(storage)) };
+                assert_eq!(geometries.restore(&snapshot, false), Some(false));
+                geometries
+            };
+            let mut first = start(&storage);
+            assert_eq!((&first.initial, first.earlier_lab), (&expected, Some(at(lab))));
+            // From now on, these places are the user's choice.
+            first.last_known.clone_from(&saved);
+            first.save(&mut storage, false);
+            let second = start(&storage);
+            assert_eq!((second.initial, second.earlier_lab), (saved, None));
         }
     }
 

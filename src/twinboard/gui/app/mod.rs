@@ -13,6 +13,7 @@ pub(super) mod arrangement;
 pub(super) mod desktop;
 #[cfg(target_os = "linux")]
 mod display_server;
+mod earlier_places;
 #[cfg(not(target_arch = "wasm32"))]
 mod event_loop;
 mod feed;
@@ -35,7 +36,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender};
 use eframe::Storage;
 use egui::{
-    CentralPanel, Context, Id, Key, Ui, ViewportBuilder, ViewportClass, ViewportCommand,
+    CentralPanel, Context, Event, Id, Key, Ui, ViewportBuilder, ViewportClass, ViewportCommand,
     ViewportId, ViewportInfo, Visuals,
 };
 use twinboard_configuration::conf::scenario::lesson::Lesson;
@@ -44,7 +45,7 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::request::Request;
 
 use self::feed::Feed;
-use self::geometries::{Geometries, viewport};
+use self::geometries::{Geometries, is_fullscreen, viewport};
 use super::boards::content::show_content;
 use super::boards::keys;
 use super::boards::open_windows::Windows;
@@ -193,7 +194,7 @@ impl App {
         }
         repaint_after_resize(ui.ctx());
         let panel = CentralPanel::default().frame(egui::Frame::NONE);
-        let Some(cx) = self.latest.clone() else {
+        let Some(cx) = self.latest.clone().filter(|_| !self.geometries.awaits_frame) else {
             panel.show(ui, |ui| ui.centered_and_justified(|ui| ui.label("Starting…")));
             return;
         };
@@ -206,6 +207,7 @@ impl App {
             self.place_windows(ui.ctx(), &cx);
         }
         self.follow_enlargement(ui.ctx(), &cx);
+        toggle_fullscreen(ui, &[Key::F11]);
         let frame =
             FrameContext { cx: &cx, outbox: &self.outbox, is_one_window: self.is_one_window };
         let request = panel.show(ui, |ui| self.lab.show(ui, frame)).inner;
@@ -284,7 +286,7 @@ impl App {
                 self.windows.hide(name);
             }
         }
-        if was_one_window != Some(self.is_one_window) || !self.geometries.is_lab_restored {
+        if was_one_window != Some(self.is_one_window) || !self.geometries.has_lab_place(ctx) {
             self.geometries.place_lab(ctx, snapshot, self.is_one_window || is_lesson);
         }
     }
@@ -378,7 +380,8 @@ impl App {
 
     /// The programs that are to have a window of their own.
     fn own_windows(&self) -> BTreeSet<NodeName> {
-        if self.is_one_window || self.only_program.is_some() || self.lab.is_teaching() {
+        let is_alone = self.is_one_window || self.only_program.is_some() || self.lab.is_teaching();
+        if is_alone || self.geometries.awaits_frame {
             return BTreeSet::new();
         }
         let Some(cx) = &self.latest else { return BTreeSet::new() };
@@ -446,6 +449,15 @@ fn repaint_after_resize(ctx: &Context) {
     }
 }
 
+/// At one of these keys, the window fills the screen, or returns to its place. A browser does that itself.
+fn toggle_fullscreen(ui: &Ui, keys: &[Key]) {
+    let is_first_press = |event: &Event| matches!(event, Event::Key { key, pressed: true, repeat: false, .. } if keys.contains(key));
+    if !IN_BROWSER && ui.input(|input| input.events.iter().any(is_first_press)) {
+        let ctx = ui.ctx();
+        ctx.send_viewport_cmd(ViewportCommand::Fullscreen(!is_fullscreen(ctx, ctx.viewport_id())));
+    }
+}
+
 fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, outbox: &Outbox) {
     repaint_after_resize(ui.ctx());
     if ui.input(|input| input.viewport().close_requested()) {
@@ -457,6 +469,8 @@ fn show_window(ui: &mut Ui, snapshot: &Snapshot, window: &ProgramWindow<'_>, out
     if !IN_BROWSER && keys::is_pressed(ui, Key::F5) {
         outbox.request(AppRequest::ToggleEnlarged);
     }
+    let fills_screen = is_fullscreen(ui.ctx(), ui.ctx().viewport_id());
+    toggle_fullscreen(ui, if fills_screen { &[Key::F11, Key::Escape] } else { &[Key::F11] });
     if keys::is_pressed(ui, Key::Questionmark) {
         outbox.request(AppRequest::Help);
     }

@@ -5,9 +5,9 @@
 use std::cell::Cell;
 
 use eframe::{AppCreator, Frame, NativeOptions};
-use egui::{Context, Rect, ViewportBuilder, pos2, vec2};
+use egui::{Context, Rect, Vec2, ViewportBuilder, pos2, vec2};
 
-use super::arrangement::Screen;
+use super::arrangement::{Screen, USUAL_FRAME};
 #[cfg(target_os = "linux")]
 use super::display_server::{DisplayServer, x11_work_area};
 use super::monitors::{Monitor, Monitors};
@@ -23,6 +23,8 @@ pub(crate) struct Platform {
     needs_frame: Cell<Option<winit::window::WindowId>>,
     /// The monitor that the Lab was last on, and its work area; in pixels.
     monitor: Cell<Option<(Rect, Rect)>>,
+    /// What the title bar and the borders add to the size of a window, in points without zoom.
+    window_frame: Cell<Option<Vec2>>,
 }
 
 impl Platform {
@@ -40,8 +42,30 @@ impl Platform {
         if !whole.is_positive() {
             return None;
         }
-        let area = area / (scale * ctx.zoom_factor());
-        Some(Screen { size: whole.size() / scale, area, can_place })
+        let pixels_per_point = scale * ctx.zoom_factor();
+        Some(Screen {
+            size: whole.size() / scale,
+            area: area / pixels_per_point,
+            height: whole.height() / pixels_per_point,
+            frame: self.window_frame.get().unwrap_or(USUAL_FRAME) / ctx.zoom_factor(),
+            can_place,
+        })
+    }
+
+    /// Measures the frame of the Lab's window, and returns whether its size is known. On X11, a
+    /// window gets its frame only after it has been shown.
+    pub(crate) fn measure_frame(&self, ctx: &Context) -> bool {
+        let info = ctx.input(|input| input.viewport().clone());
+        // A maximized window may lack its borders, and a single title bar would not be this high.
+        if let Some((outer, inner)) = info.outer_rect.zip(info.inner_rect)
+            && info.maximized != Some(true)
+            && let frame = ((outer.size() - inner.size()) * ctx.zoom_factor()).round()
+            && frame.x >= 0.0
+            && (10.0..2.0 * USUAL_FRAME.y).contains(&frame.y)
+        {
+            self.window_frame.set(Some(frame));
+        }
+        self.window_frame.get().is_some()
     }
 }
 
@@ -72,6 +96,7 @@ impl Platform {
             server: DisplayServer::find(),
             needs_frame: Cell::default(),
             monitor: Cell::default(),
+            window_frame: Cell::default(),
         }
     }
 
@@ -114,8 +139,7 @@ impl Platform {
             DisplayServer::XWayland { .. } => self.screen_of_window(ctx, frame, true),
             DisplayServer::Wayland(monitor) => {
                 let size = monitor.map_or(vec2(1366.0, 768.0), |monitor| monitor.size);
-                let area = Rect::from_min_size(egui::Pos2::ZERO, size / ctx.zoom_factor());
-                Some(Screen { size, area, can_place: false })
+                Some(Screen { size, can_place: false, ..Screen::plain(size / ctx.zoom_factor()) })
             }
         }
     }
@@ -131,7 +155,7 @@ impl Platform {
 #[expect(clippy::unused_self, reason = "the methods are those of Linux")]
 impl Platform {
     pub(crate) fn find() -> Self {
-        Self { monitor: Cell::default() }
+        Self { monitor: Cell::default(), window_frame: Cell::default() }
     }
 
     pub(crate) fn size_lab(&self, _: &mut ViewportBuilder) {}

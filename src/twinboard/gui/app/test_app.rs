@@ -191,6 +191,18 @@ impl TestApp {
         self.harness.state_mut().geometries.screen = Some(screen);
     }
 
+    /// Shows the Lab as it is beside the programs' own windows, but without these.
+    pub(crate) fn leave_room_for_windows(&mut self) {
+        let size = self.harness.ctx.content_rect().size();
+        let app = self.harness.state_mut();
+        app.is_one_window = false;
+        for (_, program) in app.latest.iter().flat_map(|latest| latest.programs()) {
+            app.windows.hide(&program.name);
+        }
+        self.harness.set_size(size);
+        self.frames(4);
+    }
+
     pub(crate) fn close_window(&mut self, program: &str) {
         self.harness.state().outbox.request(AppRequest::WindowClosed(NodeName::new(program)));
         self.frames(2);
@@ -321,6 +333,15 @@ impl TestApp {
     pub(crate) fn expect(&self, texts: &[&str]) {
         let missing: Vec<_> = texts.iter().filter(|text| !self.shows_part(text)).collect();
         assert!(missing.is_empty(), "there is no {missing:?} in {:?}", self.names());
+    }
+
+    /// Each painted text with its font size, in points.
+    pub(crate) fn font_sizes(&self) -> Vec<(&str, f32)> {
+        let texts = self.harness.output().shapes.iter().filter_map(|clipped| {
+            let egui::Shape::Text(text) = &clipped.shape else { return None };
+            Some((text.galley.text(), text.galley.job.sections.first()?.format.font_id.size))
+        });
+        texts.collect()
     }
 
     /// The texts that are painted whole, where they can be seen.

@@ -1,7 +1,8 @@
 //! Chooses what the window of a program shows: its sensors, or else its counts, or why it does not
 //! run. The inspector shows the same body for the selected program.
 
-use egui::{Label, RichText, Ui};
+use egui::text::LayoutJob;
+use egui::{Align, Align2, FontId, TextFormat, Ui, pos2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command};
 use twinboard_execution::world::snapshot::RunState;
@@ -10,13 +11,15 @@ use super::program_window::{self, ProgramWindow};
 use super::{numbers, sensors};
 use crate::gui::context::outbox::{AppRequest, Outbox};
 use crate::gui::parts::queue::Queue;
+use crate::gui::style::text::how_many;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::controls;
 
 /// Shows a program's content, or why the program does not run.
 pub(crate) fn show_content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
-    ui.spacing_mut().item_spacing.y = space::XS;
+    ui.spacing_mut().item_spacing.y = sensors::ROW_GAP;
     if window.runs() {
         program_window::head(ui, window, outbox);
         show_body(ui, window, outbox);
@@ -55,19 +58,40 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
         }
     };
     let palette = theme::palette(ui);
+    let sizes = window.sizes(ui);
     let rect = ui.available_rect_before_wrap();
     ui.painter().rect_filled(rect, radius::M, palette.board);
-    ui.vertical_centered(|ui| {
-        ui.add_space((rect.height() / 2.0 - 3.0 * space::L).max(space::S));
-        ui.add(Label::new(RichText::new(reason).heading().color(palette.weak)).wrap());
-        if let Some(queue) = Queue::of(window.cx, window.program) {
-            ui.add(Label::new(queue.sentence(window.cx, window.program)).wrap());
+    let icon = if window.power { Icon::Play } else { Icon::Power };
+    let button = Button::primary(button).icon(icon).sized(sizes);
+    // The button is always in view, and the texts get the room above it.
+    let room = rect.shrink(space::XS);
+    let middle = room.center().y + 2.0 * sizes.line();
+    let top = middle.min(room.bottom() - sizes.control);
+    let above = room.with_max_y(top - space::S);
+    let queue =
+        Queue::of(window.cx, window.program).map(|it| it.sentence(window.cx, window.program));
+    let layout = |font: FontId| {
+        let mut text = LayoutJob::default();
+        text.wrap.max_width = above.width();
+        text.wrap.max_rows = how_many(above.height(), font.size * 1.25);
+        text.halign = Align::Center;
+        text.append(&reason, 0.0, TextFormat::simple(font, palette.weak));
+        if let Some(queue) = &queue {
+            text.append(&format!("\n{queue}"), 0.0, TextFormat::simple(sizes.font(), palette.text));
         }
-        ui.add_space(space::S);
-        let icon = if window.power { Icon::Play } else { Icon::Power };
-        if Button::primary(button).icon(icon).clicked(ui) {
-            outbox.send(command);
-            outbox.request(AppRequest::Reopen(node));
-        }
-    });
+        ui.painter().layout_job(text)
+    };
+    let large = layout(sizes.heading_font());
+    let galley = if large.elided { layout(sizes.bold_font()) } else { large };
+    let corner = pos2(above.center().x, (above.bottom() - galley.size().y).max(above.top()));
+    ui.painter().galley(corner, galley, palette.text);
+    let id = ui.scope_id().with("inactive");
+    for (index, words) in [&reason].into_iter().chain(&queue).enumerate() {
+        controls::name_painted(ui, id.with(index), above, words).on_hover_text(&reason);
+    }
+    let place = Align2::CENTER_TOP.anchor_size(pos2(room.center().x, top), button.size(ui));
+    if button.show_at(ui, id, place).clicked() {
+        outbox.send(command);
+        outbox.request(AppRequest::Reopen(node));
+    }
 }

@@ -1,7 +1,9 @@
 //! The windows of the programs. Each shows the state of one program: its sensors (`sensors`), or
 //! else its counts and messages (`numbers`).
 
+mod activity;
 pub(super) mod content;
+mod foot;
 pub(super) mod keys;
 mod number_chart;
 mod number_tile;

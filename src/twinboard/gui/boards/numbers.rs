@@ -1,7 +1,7 @@
 //! Draws the window of a program without sensors, such as a counter or a tally. The program itself
 //! says what to show, in its `Shown`, so this file needs to know no kind of program.
 
-use egui::{Grid, Label, RichText, ScrollArea, Ui, vec2};
+use egui::{Align2, Grid, Label, Rect, RichText, ScrollArea, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::Command;
 use twinboard_messaging::program::Level;
@@ -12,8 +12,8 @@ use super::program_window::{self, ProgramWindow};
 use super::{number_chart, number_tile};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::text::{how_many, times};
-use crate::gui::style::theme;
 use crate::gui::style::tokens::space;
+use crate::gui::style::{text, theme};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 
@@ -24,7 +24,7 @@ const MIN_TILE_WIDTH: f32 = 108.0;
 pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let shown = &window.program.state.shown;
     let all = ui.available_rect_before_wrap();
-    let (body, totals) = all.split_top_bottom_at_y(all.bottom() - theme::sizes(ui).line());
+    let (body, foot) = all.split_top_bottom_at_y(all.bottom() - theme::sizes(ui).line());
     controls::show_in(ui, "numbers", body, |ui| {
         ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0).show(ui, |ui| {
             if window.program.setup.can("publish") {
@@ -35,7 +35,35 @@ pub(super) fn show(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
             number_chart::show(ui, &shown.points, &window.cx.clock);
         });
     });
-    program_window::totals(ui, window, totals);
+    show_foot(ui, window, foot);
+}
+
+/// Shows the program's own last line and the time of its last update in `rect`, which is one line high.
+fn show_foot(ui: &Ui, window: &ProgramWindow<'_>, mut rect: Rect) {
+    let state = &window.program.state;
+    let palette = theme::palette(ui);
+    let sizes = theme::sizes(ui);
+    let painter = ui.painter();
+    let id = ui.scope_id().with("foot");
+    if let Some((words, meaning)) = &state.shown.foot {
+        let galley = text::line(painter, words, sizes.font(), rect.width());
+        let place =
+            text::put(painter, rect.left_center(), Align2::LEFT_CENTER, galley, palette.text);
+        let response = controls::name_painted(ui, id, place, words);
+        if !meaning.is_empty() {
+            response.on_hover_text(*meaning);
+        }
+        rect.min.x = place.right() + space::M;
+    }
+    let texts = match state.updated.map(|at| window.cx.clock.hms(at)) {
+        Some(time) => vec![format!("Updated: {time}"), time],
+        None => vec!["Not updated yet".to_owned()],
+    };
+    if let Some(updated) = text::fitting(painter, &texts, &sizes.small_font(), rect.width()) {
+        let place =
+            text::put(painter, rect.right_center(), Align2::RIGHT_CENTER, updated, palette.weak);
+        controls::name_painted(ui, id.with("updated"), place, &texts[0]);
+    }
 }
 
 /// Shows the numbers, the lines about them, and the last messages. The first number is `height` points high.

@@ -1,32 +1,34 @@
 //! Draws what the windows of all programs share: the title, the connection and the buttons at the
-//! top, and the totals and notes at the bottom. `sensors` or `numbers` fills the middle.
+//! top, and the notes about trouble. `sensors` or `numbers` fills the rest.
 //!
-//! A window shows the program's own state. Of the rest of the system, the window reads only what
-//! keeps messages from the program, and the true states of the sensors.
+//! The window of a running program shows only what that program knows, as it would on a real board.
+//! The same view in the Lab's inspector adds what the Lab knows.
 
 use std::time::Duration;
 
 use egui::text::LayoutJob;
-use egui::{Align2, Label, Rect, Ui, pos2, vec2};
+use egui::{Align2, Label, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command, HostName, NodeName};
 use twinboard_execution::world::snapshot::{HostView, ProgramView, RunState};
-use twinboard_messaging::program::{ConnectionState, SensorState};
+use twinboard_messaging::program::{ConnectionState, IgnoredMessage, SensorState};
 use twinboard_messaging::text::counted;
 
-use super::sensor;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, queue::Queue};
-use crate::gui::style::tokens::space;
+use crate::gui::style::tokens::{Sizes, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::controls;
 
-/// All that a program's window may know.
+/// In a larger window than this, the texts grow with it; in points.
+const USUAL_SIZE: Vec2 = vec2(480.0, 280.0);
+
+/// A program, and what its window needs of the system.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ProgramWindow<'a> {
     pub(super) cx: &'a ViewContext,
@@ -37,6 +39,8 @@ pub(crate) struct ProgramWindow<'a> {
     /// Whether the board has power.
     pub power: bool,
     pub program: &'a ProgramView,
+    /// Whether this is the view in the inspector.
+    pub(super) is_in_lab: bool,
 }
 
 impl<'a> ProgramWindow<'a> {
@@ -49,7 +53,12 @@ impl<'a> ProgramWindow<'a> {
     pub(crate) fn new(cx: &'a ViewContext, board: &'a HostView, program: &'a ProgramView) -> Self {
         let power = board.power;
         let board_title = board.title.as_str();
-        Self { cx, board: &board.name, board_title, power, program }
+        Self { cx, board: &board.name, board_title, power, program, is_in_lab: false }
+    }
+
+    /// The same view with what the Lab knows: which tile is wrong, and why the program is offline.
+    pub(crate) fn in_lab(self) -> Self {
+        Self { is_in_lab: true, ..self }
     }
 
     /// The text of the title bar.
@@ -66,6 +75,18 @@ impl<'a> ProgramWindow<'a> {
         names::fill_in(text, self.board_title, self.program.name.as_str())
     }
 
+    /// The sizes of all but the tiles. They grow with a large window, and *A+* makes them no smaller.
+    pub(super) fn sizes(&self, ui: &Ui) -> Sizes {
+        if self.is_in_lab {
+            return theme::sizes(ui);
+        }
+        let zoom = ui.ctx().zoom_factor();
+        let growth = (ui.max_rect().size() * zoom / USUAL_SIZE).min_elem();
+        // Few steps keep the number of font sizes small.
+        let steps = (growth * 4.0).floor() + if theme::is_enlarged(ui.ctx()) { 1.0 } else { 0.0 };
+        theme::sizes(ui).scaled((steps / 4.0 / zoom).max(1.0))
+    }
+
     /// Whether the program reacts to clicks.
     pub(crate) fn runs(&self) -> bool {
         self.power && self.program.run == RunState::Running
@@ -73,7 +94,7 @@ impl<'a> ProgramWindow<'a> {
 
     /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
     fn broker_trouble(&self) -> Option<&'static str> {
-        let host = self.cx.broker_of(self.program)?;
+        let host = self.cx.broker_of(self.program).filter(|_| self.is_in_lab)?;
         let (_, broker) = self.cx.brokers().find(|(board, _)| board.name == *host)?;
         match broker.run {
             RunState::Running => None,
@@ -88,23 +109,27 @@ impl<'a> ProgramWindow<'a> {
         let mine = self.program;
         let theirs = other.program;
         (self.power, &mine.run, &mine.state) == (other.power, &theirs.run, &theirs.state)
-            && self.broker_trouble() == other.broker_trouble()
+            && self.cx.takeovers(mine).is_some() == other.cx.takeovers(theirs).is_some()
             && (self.runs() || Queue::of(self.cx, mine) == Queue::of(other.cx, theirs))
-            && mine.state.sensors().all(|sensor| self.old_since(sensor) == other.old_since(sensor))
-            && (mine.state.remote_sensors.is_empty() || self.accuracies() == other.accuracies())
     }
 
-    /// For each sensor of another board: whether the window shows its true state.
-    fn accuracies(&self) -> Vec<Accuracy> {
-        let all = self.cx.accuracies();
-        let sensors = &self.program.state.remote_sensors;
-        sensors.iter().map(|sensor| all.get(&self.program.name, &sensor.name)).collect()
+    /// Whether the tile shows the true state of its sensor. Only the Lab can tell.
+    pub(super) fn accuracy(&self, sensor: &SensorState) -> Accuracy {
+        if self.is_in_lab {
+            self.cx.accuracies().get(&self.program.name, &sensor.name)
+        } else {
+            Accuracy::Right
+        }
     }
 
     /// Since when the shown state of another board's sensor may be out of date. `None` if there is
     /// no reason to doubt the state.
-    pub(crate) fn old_since(&self, sensor: &SensorState) -> Option<Duration> {
-        self.cx.old_since(self.program, sensor)
+    pub(super) fn old_since(&self, sensor: &SensorState) -> Option<Duration> {
+        if self.is_in_lab {
+            self.cx.old_since(self.program, sensor)
+        } else {
+            Some(self.program.state.doubt(sensor)?.since)
+        }
     }
 }
 
@@ -123,7 +148,12 @@ pub(crate) fn publish_button(window: &ProgramWindow<'_>) -> Option<(Button<'stat
 
 /// The buttons of the head, as complete as they fit into `room`. *Publish* loses its word first.
 /// The other two rather lose their icons, which say too little alone.
-fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'static>, Command)> {
+fn head_buttons(
+    ui: &Ui,
+    window: &ProgramWindow<'_>,
+    sizes: Sizes,
+    room: f32,
+) -> Vec<(Button<'static>, Command)> {
     let target = format!("the program {}", window.heading());
     let actions = [
         (
@@ -141,9 +171,9 @@ fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'
     ];
     let row = |names_publish: bool, form: fn(Button<'static>, Icon) -> Button<'static>| {
         let publish = publish_button(window)
-            .map(|(button, command)| (button.with_text(names_publish), command));
+            .map(|(button, command)| (button.with_text(names_publish).sized(sizes), command));
         let others = actions.map(|(word, icon, action, hint)| {
-            let button = form(Button::quiet(word).of(&target).hint(hint), icon);
+            let button = form(Button::quiet(word).of(&target).hint(hint).sized(sizes), icon);
             (button, Command::Node { node: window.program.name.clone(), action })
         });
         publish.into_iter().chain(others).collect::<Vec<_>>()
@@ -157,13 +187,13 @@ fn head_buttons(ui: &Ui, window: &ProgramWindow<'_>, room: f32) -> Vec<(Button<'
 /// Shows the heading, the state of the connection, and the buttons that publish the states, and stop and restart the program.
 pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let palette = theme::palette(ui);
-    let sizes = theme::sizes(ui);
+    let sizes = window.sizes(ui);
     let name = window.heading();
     let (id, rect) = ui.allocate_space(vec2(ui.available_width(), sizes.control));
     let heading = text::line(ui.painter(), &name, sizes.heading_font(), f32::INFINITY);
     let for_buttons = rect.width() - heading.size().x - space::XL - space::XS;
     let (buttons, commands): (Vec<_>, Vec<_>) =
-        head_buttons(ui, window, for_buttons).into_iter().unzip();
+        head_buttons(ui, window, sizes, for_buttons).into_iter().unzip();
     let left = rect.with_max_x(rect.right() - button::row_width(ui, &buttons) - space::XS);
 
     let painter = ui.painter();
@@ -172,7 +202,7 @@ pub(super) fn head(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
         text::put(painter, left.left_center(), Align2::LEFT_CENTER, heading, palette.text);
     let (state, level, details) = connection(window);
     let colour = event_text::state_colour(palette, level);
-    let place = left.with_min_x(heading.right() + space::S);
+    let place = left.with_min_x(heading.right() + sizes.text * 0.6);
     controls::dot(painter, place.left_center() + vec2(space::XS, 0.0), level, colour);
     if let Some(words) = text::fitting(painter, &[state], &sizes.font(), place.width() - space::L) {
         text::put(
@@ -212,86 +242,65 @@ fn connection(window: &ProgramWindow<'_>) -> (&'static str, Level, String) {
     (words, level, details)
 }
 
-/// Shows the totals and the time of the last update in `rect`, which is one line high.
-pub(super) fn totals(ui: &Ui, window: &ProgramWindow<'_>, rect: Rect) {
-    let state = &window.program.state;
-    let palette = theme::palette(ui);
-    let sizes = theme::sizes(ui);
-    let painter = ui.painter();
-    let id = ui.scope_id().with("totals");
-    let (ok, ko, unknown) = state.counts();
-    let parts = match &state.shown.foot {
-        Some((text, meaning)) => vec![(text.clone(), *meaning)],
-        None => [(Some(true), ok), (Some(false), ko), (None, unknown)]
-            .map(|(state, count)| (format!("{}: {count}", sensor::state_text(state)), ""))
-            .to_vec(),
-    };
-    let mut left = rect.left();
-    for (index, (part, meaning)) in parts.into_iter().enumerate() {
-        let galley = text::line(painter, &part, sizes.font(), rect.right() - left);
-        let at = pos2(left, rect.center().y);
-        let place = text::put(painter, at, Align2::LEFT_CENTER, galley, palette.text);
-        let response = controls::name_painted(ui, id.with(index), place, &part);
-        if !meaning.is_empty() {
-            response.on_hover_text(meaning);
-        }
-        left = place.right() + space::M;
-    }
-    let gone = state.remote_sensors.iter().filter(|sensor| sensor.is_source_gone()).count();
-    let texts = match state.updated.map(|at| window.cx.clock.hms(at)) {
-        _ if gone > 0 => vec![format!("{gone} out of date"), format!("{gone} stale")],
-        Some(time) => vec![format!("Updated: {time}"), time],
-        None => vec!["Not updated yet".to_owned()],
-    };
-    if let Some(updated) = text::fitting(painter, &texts, &sizes.small_font(), rect.right() - left)
-    {
-        let place =
-            text::put(painter, rect.right_center(), Align2::RIGHT_CENTER, updated, palette.weak);
-        controls::name_painted(ui, id.with("updated"), place, &texts[0]);
-    }
+/// Something that the user should know about a program.
+pub(super) struct Note {
+    /// From the longest wording to the shortest.
+    pub texts: Vec<String>,
+    pub level: Level,
+    /// When it happened, if it is about one moment and not about a state that lasts.
+    pub at: Option<Duration>,
 }
 
 /// Why the program is not connected, what it has ignored, and what it waits for.
-pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<(String, Level)> {
+pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<Note> {
     let state = &window.program.state;
     let mut notes = Vec::new();
+    let mut add = |texts: &[&str], level, at| {
+        notes.push(Note {
+            texts: texts.iter().map(|text| (*text).to_owned()).collect(),
+            level,
+            at,
+        });
+    };
     if let Some(cause) = window.cx.takeovers(window.program) {
         let id = twinboard_messaging::text::visible(cause.session.client.as_str());
-        notes.push((format!("The client id {id} may be in use elsewhere"), Level::Warn));
+        let long = format!("The client id {id} may be in use elsewhere");
+        add(&[&long, "Its client id may be in use elsewhere"], Level::Warn, None);
     }
     if let ConnectionState::Offline { reason, .. } = &state.connection {
         let reason = window.broker_trouble().unwrap_or(reason);
         let (words, level) = parts::connection(&window.cx.system, window.program);
-        notes.push((format!("{words}: {reason}"), level));
+        add(&[&format!("{words}: {reason}"), words], level, None);
     }
-    if let Some(ignored) = &state.ignored {
-        let count = counted(state.ignored_count, "message");
-        let at = window.cx.clock.hms(ignored.at);
-        let text =
-            format!("{count} ignored, the last at {at} on {}: {}", ignored.topic, ignored.reason);
-        notes.push((text, Level::Warn));
+    if let Some(IgnoredMessage { at, topic, reason }) = &state.ignored {
+        let count = format!("{} ignored", counted(state.ignored_count, "message"));
+        let long =
+            format!("{count}, the last at {} on {topic}: {reason}", window.cx.clock.hms(*at));
+        let medium = format!("{count}, the last on {topic}");
+        add(&[&long, &format!("{count}: {reason}"), &medium, &count], Level::Warn, Some(*at));
     }
     if !state.note.is_empty() {
-        notes.push((state.note.clone(), Level::Normal));
+        add(&[&state.note, "Waiting for a message."], Level::Normal, None);
     }
     notes
 }
 
 /// The notes get the whole lines that are in view, and at least one. A tooltip has the rest.
-pub(super) fn show_notes(ui: &mut Ui, notes: &[(String, Level)]) {
+pub(super) fn show_notes(ui: &mut Ui, notes: &[Note]) {
     let font = theme::sizes(ui).small_font();
     let line_height = ui.fonts_mut(|fonts| fonts.row_height(&font));
-    for (index, (note, level)) in notes.iter().enumerate() {
+    for (index, Note { texts, level, .. }) in notes.iter().enumerate() {
         let colour = event_text::state_colour(theme::palette(ui), *level);
-        let mut job = LayoutJob::simple(note.clone(), font.clone(), colour, ui.available_width());
+        let mut job =
+            LayoutJob::simple(texts[0].clone(), font.clone(), colour, ui.available_width());
         job.wrap.max_rows = text::how_many(ui.available_height(), line_height);
         let label =
             ui.add(Label::new(ui.painter().layout_job(job)).show_tooltip_when_elided(false));
         if ui.available_height() < line_height {
             label.on_hover_ui(|ui| {
                 ui.set_max_width(ui.ctx().content_rect().width() - space::XL);
-                for (note, _) in &notes[index..] {
-                    ui.label(note);
+                for note in &notes[index..] {
+                    ui.label(&note.texts[0]);
                 }
             });
             return;

@@ -152,7 +152,7 @@ impl SensorForm {
 impl Row {
     fn show_briefly(&self, ui: &mut Ui) -> Option<Change> {
         let name = SensorName::from(self.sensor.name.as_str());
-        let shown = if name.number().is_some() { capitalized(&name.title()) } else { name.title() };
+        let shown = name.label();
         let row = ui.horizontal_wrapped(|ui| {
             let renamed = self.name_field(ui, &shown, 104.0);
             controls::remark(ui, "changes every");

@@ -22,8 +22,24 @@ impl Lab {
     pub(super) fn select(&mut self, part: Selection) {
         self.map.selected = Some(part);
         if !self.has_inspector_pane {
-            self.tab = Tab::Details;
+            self.open_details_tab();
         }
+    }
+
+    pub(super) fn open_details_tab(&mut self) {
+        if self.tab != Tab::Details {
+            self.tab_before_details = std::mem::replace(&mut self.tab, Tab::Details);
+        }
+    }
+
+    /// Ends the selection. Where the details are a tab, that leads back to the map.
+    fn close_details(&mut self, ui: &Ui) {
+        self.map.selected = None;
+        if self.tab == Tab::Details {
+            self.tab = self.tab_before_details;
+            self.covers_map = false;
+        }
+        ui.ctx().request_repaint();
     }
 
     /// The selected part, if the system still has it.
@@ -35,33 +51,39 @@ impl Lab {
         let palette = theme::palette(ui);
         ui.painter().rect_filled(rect, 0.0, palette.card);
         ui.painter().vline(rect.left() + 0.5, rect.y_range(), (1.0, palette.edge));
-        let is_busy = ui.ctx().text_edit_focused()
-            || ui.ctx().any_popup_open()
-            || ui.memory(|memory| memory.top_modal_layer().is_some());
         let inner = rect.shrink2(vec2(space::L, 0.0)).with_min_y(rect.top() + space::S);
         controls::show_in(ui, "inspector", inner, |ui| {
             ui.set_clip_rect(rect);
             self.details(ui, frame);
         });
-        // Escape closes the inspector, unless it has just left a field or a menu. These have lost the focus by now, so the
-        // last frame counts, too.
-        let was_busy = std::mem::replace(&mut self.is_inspector_busy, is_busy);
-        if !is_busy && !was_busy && ui.input(|input| input.key_pressed(Key::Escape)) {
-            self.map.selected = None;
-        }
     }
 
     /// The state and the buttons of the selected part, with its settings.
     pub(super) fn details(&mut self, ui: &mut Ui, frame: FrameContext<'_>) {
+        let is_busy = ui.ctx().text_edit_focused()
+            || ui.ctx().any_popup_open()
+            || ui.memory(|memory| memory.top_modal_layer().is_some());
         let selected = self.inspected(frame);
-        // Each part has its own place in the scroll area, and its own open sections.
-        let area =
-            ScrollArea::vertical().id_salt(&selected).auto_shrink(false).min_scrolled_height(0.0);
+        let pass = ui.ctx().cumulative_pass_nr();
+        let last = self.last_details.replace((selected.clone(), pass));
+        let was_open =
+            last.is_some_and(|(part, last_pass)| part == selected && last_pass + 1 == pass);
+        let mut area = ScrollArea::vertical().auto_shrink(false).min_scrolled_height(0.0);
+        if !was_open {
+            area = area.vertical_scroll_offset(0.0);
+        }
         area.show(ui, |ui| {
             ui.set_max_width(ui.available_width().min(MAX_WIDTH));
+            // Each part has its own open sections.
             ui.push_id(&selected, |ui| self.column(ui, selected.as_ref(), frame));
             ui.add_space(space::S);
         });
+        // Escape closes the details, unless it has just left a field or a menu. These have lost the focus by now, so the
+        // last frame counts, too.
+        let was_busy = std::mem::replace(&mut self.is_inspector_busy, is_busy);
+        if !is_busy && !was_busy && ui.input(|input| input.key_pressed(Key::Escape)) {
+            self.close_details(ui);
+        }
     }
 
     /// Shows the sections of the inspector one below the other.
@@ -73,10 +95,8 @@ impl Lab {
             let close = Button::symbol(Icon::X, "Close the details");
             let corner = ui.max_rect().right_top();
             let place = Align2::RIGHT_TOP.anchor_size(corner, close.size(ui));
-            if self.has_inspector_pane
-                && close.show_at(ui, ui.scope_id().with("close"), place).clicked()
-            {
-                self.map.selected = None;
+            if close.show_at(ui, ui.scope_id().with("close"), place).clicked() {
+                self.close_details(ui);
             }
             if let Selection::Node(node) = part {
                 inspector::heading(ui, cx.name_of(node.as_str()));
@@ -110,6 +130,7 @@ impl Lab {
             Button::choice("Slow motion", is_slow).icon(Icon::Snail).of(&format!("on {cable}"));
         let button = button.hint("Step through the handshake of each message");
         if self.map.is_too_full_for_cable_cards()
+            && !self.has_bridge_buttons
             && frame.cx.bridge_of(cable).is_some()
             && button.clicked(ui)
         {

@@ -49,11 +49,6 @@ pub(super) struct Fates {
 }
 
 impl Fates {
-    /// The sensor of the last click, or of a wrong tile.
-    pub(super) fn sensor(&self) -> Option<&Subject> {
-        self.subjects.iter().flatten().find(|subject| !matches!(subject, Subject::Message(_)))
-    }
-
     /// Chooses the subjects, and reads their fates from the trace if something has changed.
     fn update(
         &mut self,

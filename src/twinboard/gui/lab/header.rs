@@ -4,11 +4,13 @@
 use egui::{Align2, Id, Rect, ThemePreference, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::CableState;
 use twinboard_messaging::text::{shortened, visible};
 
 use super::notice_line::Action;
 use super::regions::paint_bar;
 use super::{FrameContext, Lab, LabRequest, demo, findings};
+use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::dialogs::why_restore::{self, WhyRestore};
 use crate::gui::editor::{SaveAction, Step};
@@ -40,6 +42,8 @@ enum Entry {
     UndoOrRedo(Step),
     Save(SaveAction),
     Share,
+    CutOrMend,
+    SlowMotion,
     Why,
     StoredData,
     ArrangeMap,
@@ -316,6 +320,20 @@ impl Lab {
         items
     }
 
+    /// The buttons of a bridge, if neither the map nor the tab bar shows them.
+    fn bridge_items(&self, snapshot: &Snapshot) -> Vec<Item> {
+        let Some(cable) = self.hidden_bridge(snapshot).filter(|_| !self.has_bridge_buttons) else {
+            return Vec::new();
+        };
+        let cut = if cable.state == CableState::Whole {
+            Item::new(Entry::CutOrMend, Icon::Scissors, "Cut the bridge", "C")
+        } else {
+            Item::new(Entry::CutOrMend, Icon::Plug, "Mend the bridge", "C")
+        };
+        let slow = if cable.is_holding() { "End slow motion" } else { "Slow motion" };
+        vec![cut, Item::new(Entry::SlowMotion, Icon::Snail, slow, "")]
+    }
+
     /// The last group of the menu.
     fn other_items(&self, frame: FrameContext<'_>) -> Vec<Item> {
         let is_lesson = self.is_teaching();
@@ -347,7 +365,8 @@ impl Lab {
         let mut chosen = None;
         // The menu shows a hint as a keyboard shortcut, but the hints of these items are tooltips.
         let hidden = hidden.into_iter().map(|item| Item { hint: "", ..item }).collect();
-        let groups: [Vec<Item>; 3] = [hidden, self.file_items(frame), self.other_items(frame)];
+        let groups =
+            [self.bridge_items(frame.cx), hidden, self.file_items(frame), self.other_items(frame)];
         for group in groups.into_iter().filter(|group| !group.is_empty()) {
             for Item { entry, icon, text, hint } in group {
                 let key = if theme::sizes(ui).is_touch() { "" } else { hint };
@@ -408,6 +427,8 @@ impl Lab {
                 }
                 Err(why) => self.line.failure = Some(why),
             },
+            Entry::CutOrMend => cut_or_mend(cx, &self.hidden_bridge(cx)?.name, outbox),
+            Entry::SlowMotion => self.toggle_slow_motion(ui, self.hidden_bridge(cx)?, frame),
             Entry::Why => self.handle_action(ui, Action::Why, frame),
             Entry::StoredData => self.fresh_start.open(),
             Entry::ArrangeMap => {

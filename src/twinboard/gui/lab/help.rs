@@ -19,9 +19,10 @@ const KEYS: [(&str, &str); 10] = [
     ("?", "Show this list"),
 ];
 
-const DESKTOP_KEYS: [(&str, &str); 2] = [
+const DESKTOP_KEYS: [(&str, &str); 3] = [
     ("F5", "Switch to the size for a projector, and back"),
     ("F9", "Switch between one window and separate ones"),
+    ("F11", "Let a window fill the screen, and back"),
 ];
 
 /// Shows the dialog *Help and keys*. Returns whether it stays open.

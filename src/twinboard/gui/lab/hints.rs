@@ -41,14 +41,19 @@ pub(super) enum Hint {
 }
 
 impl Hints {
-    /// The hint to show now; `None` when all were followed or closed.
-    pub(super) fn notice(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+    /// The hint to show now; `None` when all were followed or closed. `has_windows` says whether
+    /// the programs have windows of their own.
+    pub(super) fn notice(&mut self, snapshot: &Snapshot, has_windows: bool) -> Option<Notice> {
         // The note about the single window ends with the user's first command.
         self.tells_of_one_window &= snapshot.commands_done == 0;
         if self.has_copies {
             return Some(copies_notice(snapshot));
         }
-        let next = if self.are_done { None } else { next_hint(snapshot, &mut self.has_tried) };
+        let next = if self.are_done {
+            None
+        } else {
+            next_hint(snapshot, has_windows, &mut self.has_tried)
+        };
         self.are_done = next.is_none();
         let why = "Separate windows would cover each other on this screen.";
         let notice = match next {
@@ -91,14 +96,14 @@ fn copies_notice(snapshot: &Snapshot) -> Notice {
 
 /// The hint about what the user has not tried yet: first to cause a message, and then to cut a bridge. `None` if all was
 /// tried.
-fn next_hint(snapshot: &Snapshot, has_tried: &mut bool) -> Option<String> {
+fn next_hint(snapshot: &Snapshot, has_windows: bool, has_tried: &mut bool) -> Option<String> {
     if snapshot.hosts.is_empty() {
         return Some(
             "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
                 .to_owned(),
         );
     }
-    let hint = message_hint(snapshot);
+    let hint = message_hint(snapshot, has_windows);
     *has_tried |= hint.was_followed;
     if !*has_tried {
         return Some(hint.text);
@@ -131,7 +136,7 @@ struct MessageHint {
 }
 
 /// Suggests a click on a sensor; without sensors, a program that can publish; or else the console.
-fn message_hint(snapshot: &Snapshot) -> MessageHint {
+fn message_hint(snapshot: &Snapshot, has_windows: bool) -> MessageHint {
     let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
     let programs = || snapshot.programs().map(|(_, program)| program);
     let sensors = || programs().flat_map(|program| &program.state.own_sensors);
@@ -139,7 +144,9 @@ fn message_hint(snapshot: &Snapshot) -> MessageHint {
     let with_sensors = programs().find(|program| !program.state.own_sensors.is_empty());
     match (with_sensors, counters().next()) {
         (Some(program), _) => MessageHint {
-            text: if parts::has_any(&snapshot.system) {
+            text: if has_windows {
+                format!("Click a sensor in the window of {}.", name(program))
+            } else if parts::has_any(&snapshot.system) {
                 format!(
                     "Click a sensor of {}. If you see none, click its name first.",
                     name(program)

@@ -4,6 +4,7 @@
 //! This folder owns the layout of that window. It may use all folders of `gui` but `app`.
 
 mod account;
+mod bridge_buttons;
 mod demo;
 mod details;
 mod earlier_work;
@@ -73,6 +74,12 @@ pub(crate) struct Lab {
     covers_map: bool,
     /// Whether the window has room for the inspector beside the tabs.
     has_inspector_pane: bool,
+    /// The tab to which closing the tab *Details* returns.
+    tab_before_details: Tab,
+    /// The part whose details were shown last, and the number of that pass.
+    last_details: Option<(Option<Selection>, u64)>,
+    /// Whether the tab bar had the buttons of a bridge in the last frame.
+    has_bridge_buttons: bool,
     /// Whether a field, a menu or a dialog was in use in the last frame of the inspector.
     is_inspector_busy: bool,
     /// How the user has divided the room between the map and the tabs.
@@ -205,6 +212,7 @@ impl Lab {
     pub(crate) fn show(&mut self, ui: &mut Ui, frame: FrameContext<'_>) -> Option<LabRequest> {
         theme::adapt_to_screen(ui);
         let FrameContext { cx, outbox, .. } = frame;
+        self.map.has_windows = cx.system.windows && !frame.is_one_window;
         self.note_archive_of_reset(cx);
         self.demos.advance(ui, frame);
         self.testing.advance(ui, frame);
@@ -323,7 +331,7 @@ impl Lab {
             && !(self.tab == Tab::Files && is_cable)
         {
             // In a lesson, a click may be an answer, and the map then shows the result.
-            self.tab = Tab::Details;
+            self.open_details_tab();
             self.covers_map = !self.is_teaching();
         }
     }

@@ -2,7 +2,7 @@
 //! line has room for one notice. Errors come first, then what the user has just done, and hints
 //! last: see [`Lab::choose_notice`].
 //!
-//! The line also shows a callout that has no room on the map.
+//! The line also shows a callout that has no room on the map, or whose map is hidden.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -339,7 +339,10 @@ impl Lab {
         if let Some(notice) = self.earlier_work.notice(first, snapshot) {
             return Some(notice);
         }
-        let hint = self.hints.notice(snapshot);
+        // A hint follows the words of a callout that has no room on the map.
+        let fate = self.map.callouts.unplaced.as_ref().map(|callout| format!("{}.", callout.title));
+        let hint = self.hints.notice(snapshot, self.map.has_windows);
+        let hint = hint.map(|hint| hint.titled(fate.unwrap_or_default()));
         let is_slow = snapshot.cables.iter().any(CableView::is_in_slow_motion);
         let command = if is_slow {
             Some("Slow motion: click a sensor, or publish a message.".to_owned())

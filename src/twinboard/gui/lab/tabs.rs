@@ -42,21 +42,22 @@ const TABS: [(Tab, &str, &str); 6] = [
 ];
 
 impl Lab {
-    /// Shows the names of the tabs in `rect`. `has_map` makes the map one of them. With an `axis` (0 for x, 1 for y), the
-    /// bar can be dragged along it, and this returns how far it was dragged.
+    /// Shows the names of the tabs in `rect`. `has_map` makes the map one of them. Otherwise the bar
+    /// can be dragged up and down, and this returns how far it was dragged.
     pub(super) fn tab_names(
         &mut self,
         ui: &Ui,
         rect: Rect,
         has_map: bool,
-        axis: Option<usize>,
+        frame: FrameContext<'_>,
     ) -> f32 {
         paint_bar(ui, rect, theme::palette(ui).card, rect.bottom() - 0.5);
         let id = ui.scope_id().with("tabs");
-        let dragged = axis.map_or(0.0, |axis| {
-            let cursor = [CursorIcon::ResizeHorizontal, CursorIcon::ResizeVertical][axis];
-            ui.interact(rect, id, Sense::DRAG).on_hover_cursor(cursor).drag_delta()[axis]
-        });
+        let mut dragged = 0.0;
+        if !has_map {
+            let bar = ui.interact(rect, id, Sense::DRAG);
+            dragged = bar.on_hover_cursor(CursorIcon::ResizeVertical).drag_delta().y;
+        }
         // `None` stands for the map, here and in `all`.
         let shown = if has_map && !self.covers_map { None } else { Some(self.tab) };
         let mut all = Vec::new();
@@ -70,8 +71,7 @@ impl Lab {
             all.push((Some(tab), Button::tab(text, shown == Some(tab)).hint(hint)));
         }
         let needed: f32 = all.iter().map(|(_, button)| button.size(ui).x).sum();
-        let for_size_button =
-            if axis.is_some() { theme::sizes(ui).control + space::M } else { 0.0 };
+        let for_size_button = if has_map { 0.0 } else { theme::sizes(ui).control + space::M };
         let room = rect.width() - for_size_button;
         let gap = ((room - needed) / 8.0).clamp(0.0, space::M);
         let mut left = rect.left() + gap;
@@ -80,6 +80,9 @@ impl Lab {
                 Rect::from_min_size(pos2(left, rect.top()), vec2(button.size(ui).x, rect.height()));
             left = place.right() + gap;
             if button.show_at(ui, id.with(index), place).clicked() {
+                if tab == Some(Tab::Details) {
+                    self.open_details_tab();
+                }
                 self.tab = tab.unwrap_or(self.tab);
                 self.covers_map = tab.is_some();
                 self.console.wants_focus = tab == Some(Tab::Console);
@@ -90,10 +93,11 @@ impl Lab {
             }
         }
         let beside_tabs = rect.with_min_x(left + space::M).with_max_x(rect.left() + room);
+        let beside_tabs = self.show_bridge_buttons(ui, beside_tabs, frame);
         let margin = (rect.height() - theme::sizes(ui).control) / 2.0;
         self.ladder.room_in_tab_bar =
             (!theme::sizes(ui).is_touch()).then(|| beside_tabs.shrink2(vec2(0.0, margin)));
-        if axis.is_some() {
+        if !has_map {
             let button = if self.split.is_large {
                 Button::symbol(Icon::Minimize2, "Show the map again")
             } else {
@@ -130,7 +134,7 @@ impl Lab {
                     }
                 }
                 Tab::Timeline => {
-                    if let Some(number) = self.timeline.show(ui, cx, self.fates.sensor(), outbox) {
+                    if let Some(number) = self.timeline.show(ui, cx, outbox) {
                         self.tab = Tab::Packets;
                         self.slow_motion.shows_rows = self.slow_motion.has_holding_cable();
                         self.ladder.show_entry(number);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use egui::{Align2, Rect, Response, Sense, vec2};
+use egui::{Align2, Rect, Response, Sense, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Command, HostName};
 use twinboard_execution::world::Snapshot;
@@ -19,7 +19,7 @@ use super::look::{Detail, Look};
 use super::new_bridge::NewBridge;
 use super::node::NodeCard;
 use super::traffic::Traffic;
-use super::{Selection, client};
+use super::{Selection, client, diagram};
 use crate::gui::context::truth::{self, Accuracies, Accuracy, USUAL_DELAY};
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::cluster::Forwarding;
@@ -64,6 +64,8 @@ pub(super) struct Sources<'a> {
     pub are_tiles: bool,
     /// Whether the sensors may be reduced to a remark, because the system is about something else.
     pub folds_sensors: bool,
+    /// Whether the cards need what only the [diagram] shows.
+    pub is_dual_board: bool,
     /// Where the last message in a cluster has gone.
     pub forwarding: Option<Forwarding>,
 }
@@ -112,14 +114,16 @@ impl BoardCard {
             return look.sizes.target + look.sizes.line() + space::M;
         }
         let rect = Rect::from_min_size(egui::Pos2::ZERO, vec2(width, 0.0));
-        let bottom = self.nodes(rect, look).last().map_or(look.head(), |(_, last)| last.bottom());
+        let bottom = self.stack(rect, look).last().map_or(look.head(), Rect::bottom);
         bottom + look.padding()
     }
 
-    /// Gives cards to as many guests as fit between the board at `rect` and the next obstacle below it.
+    /// Gives cards to as many guests as fit between the board's last node and the next obstacle below
+    /// it. The board is at `rect`, and its nodes are at `places`.
     pub(super) fn seat_guests(
         &mut self,
-        rect: &mut Rect,
+        ui: &Ui,
+        (rect, places): (&mut Rect, &mut Vec<Rect>),
         look: Look,
         obstacles: impl Iterator<Item = Rect>,
     ) {
@@ -131,35 +135,55 @@ impl BoardCard {
         });
         let floor = below.map(|other| other.top() - space::XS).fold(f32::INFINITY, f32::min);
         while let Some(guest) = self.guests.first() {
-            let bottom = rect.bottom()
-                + look.gap()
-                + guest.height(look, rect.width() - 2.0 * look.padding());
-            if bottom > floor {
+            let head = rect.shrink2(vec2(look.padding(), 0.0)).with_max_y(rect.top() + look.head());
+            let above = places.last().copied().unwrap_or(head);
+            let height = if look.is_diagram {
+                diagram::program_height(
+                    ui,
+                    guest,
+                    look,
+                    above.width(),
+                    diagram::lane(places[0], above),
+                )
+            } else {
+                guest.height(look, above.width())
+            };
+            let top = above.bottom() + look.gap();
+            let place = Rect::from_x_y_ranges(above.x_range(), top..=top + height);
+            let bottom = rect.bottom().max(place.bottom() + look.padding());
+            if bottom > floor.max(rect.bottom()) {
                 break;
             }
+            if look.is_diagram {
+                // The wire of each program must reach the broker.
+                places[0].max.y += bottom - rect.bottom();
+            }
             rect.max.y = bottom;
+            places.push(place);
             self.nodes.push(self.guests.remove(0));
         }
     }
 
-    /// The nodes that are shown and their places, if the board is at `rect`.
-    pub(super) fn nodes(&self, rect: Rect, look: Look) -> impl Iterator<Item = (&NodeCard, Rect)> {
+    /// The places of its nodes, one below the other, if the board is at `rect`.
+    pub(super) fn stack(&self, rect: Rect, look: Look) -> Vec<Rect> {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0)).with_min_y(rect.top() + look.head());
         let shown: &[NodeCard] = if look.detail == Detail::Tile { &[] } else { &self.nodes };
-        shown.iter().map(move |node| {
+        let places = shown.iter().map(|node| {
             let height = node.height(look, room.width());
             let place = take_top(&mut room, height);
             room.min.y += look.gap();
-            (node, place)
-        })
+            place
+        });
+        places.collect()
     }
 
-    /// Shows the board in `rect`. `new_bridge` is there if bridges can be added. Returns the response of its title, by
+    /// Shows the board in `rect`, and its nodes at `places`. `new_bridge` is there if bridges can be added. Returns the response of its title, by
     /// which it is dragged.
     pub(super) fn show(
         &self,
         canvas: &mut Canvas<'_>,
         rect: Rect,
+        places: &[Rect],
         new_bridge: Option<&mut NewBridge>,
     ) -> Response {
         let Canvas { look, palette, .. } = *canvas;
@@ -209,8 +233,12 @@ impl BoardCard {
         } else if !self.guests.is_empty() {
             self.show_guests_button(canvas, beside);
         }
-        for (node, place) in self.nodes(rect, look) {
-            node.show(canvas, place);
+        if look.is_diagram {
+            diagram::show_nodes(canvas, &self.nodes, places);
+        } else {
+            for (node, place) in self.nodes.iter().zip(places) {
+                node.show(canvas, *place);
+            }
         }
         response
     }

@@ -32,7 +32,8 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::texts::names;
 use crate::gui::texts::part_text::pending_text;
-use crate::gui::widgets::button::Button;
+use crate::gui::widgets::button::{self, Button};
+use crate::gui::widgets::cable_buttons;
 use crate::gui::widgets::controls::request_form;
 use crate::gui::widgets::rule_switch;
 
@@ -270,6 +271,7 @@ impl CableCard {
     }
 
     pub(super) fn height(&self, look: Look, width: f32) -> f32 {
+        let look = look.of_cable();
         if self.is_one_line(look) {
             return Self::head_height(look);
         }
@@ -312,13 +314,18 @@ impl CableCard {
     }
 
     fn head_height(look: Look) -> f32 {
+        if look.is_diagram {
+            // The buttons are below the title.
+            return look.head() + look.sizes.control + 2.0;
+        }
         look.sizes.control + if look.sizes.is_touch() { 0.0 } else { space::M }
     }
 
     /// Shows the card in `rect`. `direction` leads from the board that connects to the other one; without one, the card
     /// does not tell where messages go.
     pub(super) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect, direction: Option<Vec2>) {
-        let Canvas { look, palette, .. } = *canvas;
+        let palette = canvas.palette;
+        let look = canvas.look.of_cable();
         let part = Selection::Cable(self.id.clone());
         if !rect.is_positive() {
             return;
@@ -335,18 +342,26 @@ impl CableCard {
         canvas.card(&part, rect, palette.card, response.hovered());
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         let mut head = take_top(&mut room, Self::head_height(look));
-        if !self.is_remote {
-            head = self.show_buttons(canvas, head);
-        }
-        if self.is_one_line(look) {
-            return self.show_kind_and_state(canvas, head);
-        }
         let mut second_line = take_top(&mut room, look.sizes.line());
-        if self.offers_slow_motion(canvas) && head.width() <= look.sizes.text * STATE_WIDTH {
-            self.show_kind(canvas, head);
-            second_line = self.show_state(canvas, second_line);
+        if look.is_diagram {
+            let title = take_top(&mut head, look.head());
+            self.show_state(canvas, self.show_kind(canvas, title));
+            if !self.is_remote {
+                self.show_buttons(canvas, head.with_max_y(head.top() + look.sizes.control));
+            }
         } else {
-            self.show_kind_and_state(canvas, head);
+            if !self.is_remote {
+                head = self.show_buttons(canvas, head);
+            }
+            if self.is_one_line(look) {
+                return self.show_kind_and_state(canvas, head);
+            }
+            if self.offers_slow_motion(canvas) && head.width() <= look.sizes.text * STATE_WIDTH {
+                self.show_kind(canvas, head);
+                second_line = self.show_state(canvas, second_line);
+            } else {
+                self.show_kind_and_state(canvas, head);
+            }
         }
         self.show_name(canvas, second_line);
         let row = self.rule_row(look, rect.width());
@@ -434,55 +449,34 @@ impl CableCard {
         canvas.has_buttons && !self.is_remote && !self.rules.is_empty()
     }
 
-    /// Shows the buttons at the right edge of `room`, and returns the rest of it.
-    fn show_buttons(&self, canvas: &mut Canvas<'_>, mut room: Rect) -> Rect {
-        let sizes = canvas.look.sizes;
-        let mend = Button::primary("Mend").icon(Icon::Plug).sized(sizes);
-        let place =
-            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), mend.size(canvas.ui));
-        let button = if self.condition == Condition::Cut {
-            mend
-        } else {
-            Button::new("Cut").icon(Icon::Scissors).sized(sizes)
-        };
-        room.max.x = place.left() - space::XS;
-        // The Tab key follows the order of these calls.
+    /// Shows the buttons at the right edge of `room`, or in the diagram at its left edge. Returns the room at their left.
+    fn show_buttons(&self, canvas: &mut Canvas<'_>, room: Rect) -> Rect {
+        let Canvas { ui, look, .. } = *canvas;
+        let cut = cable_buttons::cut(ui, &self.name, self.condition == Condition::Cut, look.sizes);
+        let for_kind = if look.is_diagram { 0.0 } else { look.sizes.text * KIND_WIDTH };
+        let mut buttons = Vec::new();
         if self.offers_slow_motion(canvas) {
-            room.max.x -= self.show_slow_motion(canvas, room);
+            let width = room.width() - cut.size(ui).x - space::XS - for_kind;
+            buttons.push(cable_buttons::slow_motion(
+                ui,
+                &self.name,
+                self.is_held,
+                look.sizes,
+                width,
+            ));
         }
-        let id = canvas.id(&Selection::Cable(self.id.clone())).with("cut");
-        let response = button
-            .of(&format!("cable {}", self.name))
-            .hint("The key C does the same")
-            .show_at(canvas.ui, id, place);
-        // *Mend* takes the place of *Cut*, so a double click must not count twice.
-        if response.clicked() && !response.double_clicked() {
+        buttons.push(cut);
+        let width = button::row_width(ui, &buttons);
+        let row = if look.is_diagram { room.with_max_x(room.left() + width) } else { room };
+        let id = canvas.id(&Selection::Cable(self.id.clone())).with("buttons");
+        let mut responses = button::row_at_right(ui, id, row, buttons);
+        if responses.pop().is_some_and(|cut| cable_buttons::is_single_click(&cut)) {
             cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }
-        room
-    }
-
-    /// Shows the button at the right edge of `room`, and returns its width.
-    fn show_slow_motion(&self, canvas: &mut Canvas<'_>, room: Rect) -> f32 {
-        let sizes = canvas.look.sizes;
-        let words = Button::choice("Slow motion", self.is_held)
-            .of(&format!("on {}", self.name))
-            .hint("Each packet waits for you, so that you can follow the handshake")
-            .sized(sizes);
-        let whole = words.clone().icon(Icon::Snail);
-        let width = room.width() - sizes.text * KIND_WIDTH;
-        let fitting =
-            [whole.clone(), words].into_iter().find(|button| button.size(canvas.ui).x <= width);
-        let button = fitting.unwrap_or_else(|| whole.compact());
-        let place =
-            egui::Align2::RIGHT_CENTER.anchor_size(room.right_center(), button.size(canvas.ui));
-        if button
-            .show_at(canvas.ui, canvas.id(&Selection::Cable(self.id.clone())).with("slow"), place)
-            .clicked()
-        {
+        if responses.pop().is_some_and(|slow| slow.clicked()) {
             canvas.request = Some(Request::SlowMotion(self.id.clone(), !self.is_held));
         }
-        place.width()
+        room.with_max_x(row.right() - width - space::XS)
     }
 
     /// Its name, and beside it the packets that it holds or has dropped, or else the file of its bridge.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use egui::text::LayoutJob;
 use egui::{
-    Align2, Color32, Galley, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat, Vec2, pos2,
-    vec2,
+    Align2, Color32, Context, Galley, Pos2, Rect, Sense, Shape, Stroke, StrokeKind, TextFormat,
+    Vec2, pos2, vec2,
 };
 use lucide_icons::Icon;
 use twinboard_execution::run::story::Tone;
@@ -15,6 +15,7 @@ use super::Request;
 use super::canvas::Canvas;
 use super::cards::Cards;
 use super::cluster::network;
+use super::diagram;
 use super::layout::Places;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::texts::scene_text;
@@ -57,11 +58,25 @@ impl Callout {
 pub(crate) struct Callouts {
     /// They explain the effects of the last click.
     pub of_last_click: Vec<Callout>,
-    /// The first callout for which the map had no room. The notice line shows it instead.
+    /// The first callout for which the map had no room, or which has no map. The notice line shows it instead.
     pub unplaced: Option<Callout>,
 }
 
 impl Callouts {
+    /// Hands the first callout to the notice line, because the map is not in view.
+    pub(crate) fn go_without_map(&mut self, ctx: &Context) {
+        self.set_unplaced(ctx, self.of_last_click.first().cloned());
+    }
+
+    fn set_unplaced(&mut self, ctx: &Context, callout: Option<Callout>) {
+        let title = |callout: &Callout| callout.title.clone();
+        if self.unplaced.as_ref().map(title) != callout.as_ref().map(title) {
+            // The notice line was chosen before the map.
+            ctx.request_repaint();
+        }
+        self.unplaced = callout;
+    }
+
     /// Shows the callout of a packet, and then those about the last click.
     pub(super) fn show(
         &mut self,
@@ -75,17 +90,14 @@ impl Callouts {
                 packet.place != callout.place && callout.tone != Tone::Delivered
             })
         };
-        let before = self.unplaced.take().map(|callout| callout.title);
+        let mut unplaced = None;
         for callout in packet.into_iter().chain(self.of_last_click.iter().filter(goes_with_packet))
         {
-            if !canvas.callout(callout, cards, places) && self.unplaced.is_none() {
-                self.unplaced = Some(callout.clone());
+            if !canvas.callout(callout, cards, places) && unplaced.is_none() {
+                unplaced = Some(callout.clone());
             }
         }
-        if before.as_ref() != self.unplaced.as_ref().map(|callout| &callout.title) {
-            // The line at the bottom was painted before the map.
-            canvas.ui.ctx().request_repaint();
-        }
+        self.set_unplaced(canvas.ui.ctx(), unplaced);
     }
 }
 
@@ -111,9 +123,7 @@ impl Canvas<'_> {
         // A click on it is no click on the map.
         self.ui.interact(rect, id, Sense::CLICK);
         painter.rect(rect, radius::M, fill, Stroke::new(1.5, colour), StrokeKind::Inside);
-        let boards = cards.boards.iter().zip(&places.boards);
-        let nodes =
-            boards.flat_map(|(board, rect)| board.nodes(*rect, places.look)).map(|(_, rect)| rect);
+        let nodes = places.nodes.iter().flatten().copied();
         let earlier_callouts = self.taken.iter().copied().filter(|taken| *taken != rect);
         let others: Vec<_> = places.cards().chain(nodes).chain(earlier_callouts).collect();
         if let Some(card) = card {
@@ -165,10 +175,16 @@ impl Canvas<'_> {
         let boards_on_network = places.boards.iter().take(cards.taps.len());
         let network_room =
             boards_on_network.map(|board| board.with_min_y(board.top() - network::HEIGHT));
-        let obstacles = places.cards().chain(network_room).chain(self.taken.iter().copied());
+        let filled: Vec<_> = if self.look.is_diagram {
+            diagram::filled_places(places)
+        } else {
+            places.cards().collect()
+        };
+        let obstacles = filled.into_iter().chain(network_room).chain(self.taken.iter().copied());
 
         // The widths are tried in this order: that of a board, a narrow one, two boards, the view.
         let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
+        let column = if self.look.is_diagram { diagram::label_width(places) } else { column };
         for width in [column, sizes.text * 16.0, 2.0 * column, view.width()] {
             let galley =
                 self.callout_text(callout, width.min(view.width()) - 2.0 * PADDING.x - close_width);
@@ -285,8 +301,8 @@ pub(super) fn find(cards: &Cards, places: &Places, id: &str) -> Option<Rect> {
         [&cable.id].into_iter().chain(&cable.opposite).any(|name| name.as_str() == id)
     });
     let boards = || cards.boards.iter().zip(&places.boards);
-    let mut nodes = boards().flat_map(|(board, rect)| board.nodes(*rect, places.look));
-    let node = nodes.find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect);
+    let node =
+        places.of_nodes(cards).find(|(node, _)| node.id.as_str() == id).map(|(_, rect)| rect);
     let board = || boards().find(|(board, _)| board.has_node(id)).map(|(_, rect)| *rect);
     node.or(cable.map(|index| places.cables[index]).filter(Rect::is_positive)).or_else(board)
 }

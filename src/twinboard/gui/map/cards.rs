@@ -1,12 +1,13 @@
 //! Builds all cards of one frame from a snapshot, and chooses the [`Style`] in which cables are shown.
 
-use egui::Rect;
+use egui::{Rect, Ui};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, HostView};
 
 use super::board::{Abilities, BoardCard, Sources, shown_hosts};
 use super::cable::{self, CableCard};
 use super::cluster::network;
+use super::diagram;
 use super::grid::Structure;
 use super::layout::Places;
 use super::link::Condition;
@@ -30,6 +31,8 @@ pub(super) struct Cards {
     pub taps: Vec<network::Tap>,
     pub structure: Structure,
     pub style: Style,
+    /// Whether the map is the [diagram] if it is wide enough.
+    pub is_dual_board: bool,
 }
 
 /// How the cables are shown, which depends on the number of boards.
@@ -81,6 +84,7 @@ impl Cards {
         let hosts = shown_hosts(cx);
         let style = Style::of(cx, &hosts);
         let are_tiles = style == Style::Tiles;
+        let is_dual_board = style == Style::Open && diagram::suits(cx, &hosts);
         let cut = cx.cables.iter().filter(|cable| cable.state != CableState::Whole);
         let sources = Sources {
             cx,
@@ -89,6 +93,7 @@ impl Cards {
             abilities,
             cut: cut.map(|cable| cable.name.as_str()).collect(),
             are_tiles,
+            is_dual_board,
             folds_sensors: style.has_wires() && parts::has_any(&cx.system),
             forwarding: match style {
                 Style::Network => parts::cluster::last_forwarding(cx),
@@ -106,18 +111,19 @@ impl Cards {
         } else {
             Vec::new()
         };
-        Self { boards, cables, taps, structure, style }
+        Self { boards, cables, taps, structure, style, is_dual_board }
     }
 
     /// Lets the boards grow into the free room of the `map`, for the cards of their guests.
-    pub(super) fn seat_guests(&mut self, places: &mut Places, wires: &[Wire], map: Rect) {
+    pub(super) fn seat_guests(&mut self, ui: &Ui, places: &mut Places, wires: &[Wire], map: Rect) {
         let above = if self.style == Style::Network { network::HEIGHT } else { 0.0 };
         let legs = wires.iter().flat_map(|wire| wire.line.windows(2).map(Rect::from_points));
         let cards = places.cards().map(|card| card.with_min_y(card.top() - above));
         let obstacles: Vec<_> =
             cards.chain(legs).chain([Rect::everything_below(map.bottom())]).collect();
-        for (board, rect) in self.boards.iter_mut().zip(&mut places.boards) {
-            board.seat_guests(rect, places.look, obstacles.iter().copied());
+        let of_boards = places.boards.iter_mut().zip(&mut places.nodes);
+        for (board, rects) in self.boards.iter_mut().zip(of_boards) {
+            board.seat_guests(ui, rects, places.look, obstacles.iter().copied());
         }
     }
 

@@ -17,14 +17,12 @@ pub(super) fn show(canvas: &mut Canvas<'_>, routes: &Routes) {
     let cx = canvas.cx;
     for cable in cx.cables.iter().filter(|cable| cable.is_holding()) {
         let Some(route) = routes.get(&cable.name) else { continue };
-        for (direction, place) in
-            [(Direction::Out, WAITING_PLACE), (Direction::In, 1.0 - WAITING_PLACE)]
-        {
+        for direction in [Direction::Out, Direction::In] {
             let mut held =
                 cx.lab.held.iter().filter(|packet| packet.connection.cable == cable.name);
             let Some(first) = held.find(|packet| packet.direction == direction) else { continue };
             let colour = packet_colour(canvas.palette, first.packet().map(Packet::kind));
-            if canvas.packet(route.along(place), DOT, colour, false) {
+            if canvas.packet(route.place_of_packet(direction, WAITING_PLACE), DOT, colour, false) {
                 canvas.request = Some(Request::ShowHandshake);
             }
         }

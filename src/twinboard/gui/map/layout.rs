@@ -4,15 +4,16 @@
 //! largest [`Look`] with which the cards fit. The choice is kept until the system or the room
 //! changes, so that nothing moves while the user watches.
 
-use egui::{Pos2, Rangef, Rect, Vec2, pos2, vec2};
+use egui::{Pos2, Rangef, Rect, Ui, Vec2, pos2, vec2};
 use twinboard_messaging::program::SensorName;
 
 use super::board::BoardCard;
 use super::cards::{Cards, Style};
 use super::cluster::network;
 use super::grid::{Cell, Grid, Structure};
-use super::look::{Detail, Look, Switches};
-use super::{LABEL_ROOM, wires};
+use super::look::{Detail, Look};
+use super::node::NodeCard;
+use super::{LABEL_ROOM, diagram, wires};
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{NARROW, Sizes, space};
 
@@ -50,11 +51,11 @@ pub(super) struct Conditions {
 
 /// Where the columns of the boards are, in points.
 #[derive(Debug, Clone, Copy)]
-struct Columns {
-    left: f32,
-    width: f32,
+pub(super) struct Columns {
+    pub left: f32,
+    pub width: f32,
     /// From the left edge of a board to that of its neighbour.
-    step: f32,
+    pub step: f32,
 }
 
 impl Columns {
@@ -144,13 +145,15 @@ struct State {
 pub(super) struct Places {
     pub look: Look,
     pub boards: Vec<Rect>,
+    /// For each board, the cards of its nodes. A board that is only a tile has none.
+    pub nodes: Vec<Vec<Rect>>,
     /// The open card, the label or the mark of each cable. Labels get their places in [`wires`].
     pub cables: Vec<Rect>,
     pub rows: Vec<Rangef>,
     /// The distance between two cards.
     pub gap: Vec2,
     pub height: f32,
-    columns: Columns,
+    pub columns: Columns,
 }
 
 impl Layout {
@@ -172,7 +175,7 @@ impl Layout {
 
     /// The places of the cards in this frame. The last grid is kept if the structure and the
     /// conditions are the same.
-    pub(super) fn update(&mut self, cards: &Cards, conditions: Conditions) -> Places {
+    pub(super) fn update(&mut self, ui: &Ui, cards: &Cards, conditions: Conditions) -> Places {
         let structure = &cards.structure;
         let per_row = conditions.per_row(cards.style);
         if *structure != self.planned_structure || per_row != self.planned_per_row {
@@ -196,10 +199,10 @@ impl Layout {
                 } else {
                     None
                 };
-                let places = Draft { grid: &old.grid, cards, conditions }.best(largest_look);
+                let places = Draft { ui, grid: &old.grid, cards, conditions }.best(largest_look);
                 (old.grid, places)
             }
-            None => self.choose(cards, conditions),
+            None => self.choose(ui, cards, conditions),
         };
         self.state = Some(State {
             conditions,
@@ -215,7 +218,7 @@ impl Layout {
     }
 
     /// The user's grid, or else the first plan that needs no scrolling, or else the lowest one.
-    fn choose(&self, cards: &Cards, conditions: Conditions) -> (Grid, Places) {
+    fn choose(&self, ui: &Ui, cards: &Cards, conditions: Conditions) -> (Grid, Places) {
         let custom = self.custom.clone().map(|grid| grid.with_boards(&cards.structure));
         let custom = custom.filter(|grid| match cards.style {
             Style::Wires => grid.fits(conditions.per_row(cards.style)),
@@ -223,7 +226,7 @@ impl Layout {
             Style::Network | Style::Tiles => false,
         });
         let grids = if custom.is_some() { custom.as_slice() } else { &self.plans };
-        let all = grids.iter().map(|grid| (grid, Draft { grid, cards, conditions }.best(None)));
+        let all = grids.iter().map(|grid| (grid, Draft { ui, grid, cards, conditions }.best(None)));
         // All plans that fit count as equally high, so that the first of them wins.
         let height = |places: &Places| places.height.max(conditions.room.heights.max);
         let best = all.min_by(|(_, one), (_, other)| height(one).total_cmp(&height(other)));
@@ -283,6 +286,7 @@ enum OpenShape {
 
 /// A grid with its cards, for trying looks.
 struct Draft<'a> {
+    ui: &'a Ui,
     grid: &'a Grid,
     cards: &'a Cards,
     conditions: Conditions,
@@ -291,33 +295,37 @@ struct Draft<'a> {
 impl Draft<'_> {
     /// The places with the largest look that fits, and is not larger than `old`.
     fn best(&self, old: Option<Look>) -> Places {
-        let Conditions { room, sizes, needs_programs, can_grow, has_windows } = self.conditions;
+        let Conditions { room, sizes, needs_programs, can_grow, .. } = self.conditions;
         if self.cards.style == Style::Tiles {
             return self.places(Look::new(Detail::Tile, 1.0, sizes));
+        }
+        if self.cards.is_dual_board && !needs_programs && !sizes.is_touch() {
+            let (cells, _) = self.cells();
+            let is_swapped = cells[0] > cells[1];
+            if let Some(places) = diagram::places(self.ui, self.cards, self.conditions, is_swapped)
+            {
+                return places;
+            }
         }
         let width = self.columns().width;
         // A row of sensors needs more width than a line of text.
         let has_sensors = self.cards.boards.iter().any(BoardCard::has_sensors);
         let least = WIDTHS.min * if has_sensors { 1.5 } else { 1.0 };
         let keeps_switches = self.cards.style == Style::Open && has_sensors && can_grow;
-        let mut looks = Look::all(sizes, keeps_switches).into_iter().filter(|look| {
+        let looks = Look::all(sizes, keeps_switches).into_iter().filter(|look| {
             let has_room = width >= look.scale * least
                 && (self.cards.style != Style::Open
                     || self.cards.cables.iter().all(|cable| cable.width(*look) <= width));
             let hides_needed_lines = needs_programs && look.detail == Detail::Least;
             (look.scale <= 1.0 || has_room)
                 && !hides_needed_lines
-                && (has_windows || look.switches != Switches::InPlaceOfReceived)
                 && old.is_none_or(|old| look.rank() <= old.rank())
         });
         let fits = |places: &Places| {
             let is_enlarged = places.look.scale > 1.0;
             places.height <= if is_enlarged { room.heights.min } else { room.heights.max }
         };
-        let found = looks.clone().map(|look| self.places(look)).find(fits);
-        // If the map has to scroll anyway, this look needs the least of it.
-        let lowest = looks.find(|look| look.switches == Switches::InPlaceOfReceived);
-        found.or_else(|| Some(self.places(lowest?))).unwrap_or_else(|| self.crowded(old))
+        looks.map(|look| self.places(look)).find(fits).unwrap_or_else(|| self.crowded(old))
     }
 
     /// The places if no look fits. A map that has to scroll anyway shows all lines.
@@ -431,7 +439,8 @@ impl Draft<'_> {
         };
         let height = rows.last().map_or(0.0, |row| row.max) + below;
         let gap = vec2(columns.step - columns.width, gap.y);
-        Places { look, boards, cables, rows, gap, height, columns }
+        let nodes = cards.boards.iter().zip(&boards).map(|(board, rect)| board.stack(*rect, look));
+        Places { look, nodes: nodes.collect(), boards, cables, rows, gap, height, columns }
     }
 }
 
@@ -459,7 +468,8 @@ fn marks(cards: &Cards, tiles: &[Rect], look: Look) -> Vec<Rect> {
 impl Places {
     /// The same places on the screen, if the map begins at `corner`.
     pub(super) fn at(mut self, corner: Pos2) -> Self {
-        for rect in self.boards.iter_mut().chain(&mut self.cables) {
+        let nodes = self.nodes.iter_mut().flatten();
+        for rect in self.boards.iter_mut().chain(&mut self.cables).chain(nodes) {
             *rect = rect.translate(corner.to_vec2());
         }
         for row in &mut self.rows {
@@ -476,6 +486,15 @@ impl Places {
     /// The upper edge of the row at the vertical position `y`.
     pub(super) fn row_top(&self, y: f32) -> f32 {
         self.rows.get(self.row_at(y)).map_or(y, |row| row.min)
+    }
+
+    /// The cards of all nodes, each with its place.
+    pub(super) fn of_nodes<'a>(
+        &self,
+        cards: &'a Cards,
+    ) -> impl Iterator<Item = (&'a NodeCard, Rect)> {
+        let boards = cards.boards.iter().zip(&self.nodes);
+        boards.flat_map(|(board, places)| board.nodes.iter().zip(places.iter().copied()))
     }
 
     pub(super) fn cards(&self) -> impl Iterator<Item = Rect> + Clone {

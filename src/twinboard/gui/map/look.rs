@@ -21,8 +21,6 @@ pub(super) enum Detail {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Switches {
     Hidden,
-    /// They take the place of the received sensors, which the programs' own windows show.
-    InPlaceOfReceived,
     Shown,
 }
 
@@ -34,6 +32,8 @@ pub(super) struct Look {
     /// More than 1 on a map that has room to spare.
     pub scale: f32,
     pub sizes: Sizes,
+    /// Whether the cards are those of the [diagram](super::diagram).
+    pub is_diagram: bool,
 }
 
 impl Look {
@@ -41,7 +41,17 @@ impl Look {
         // A finger needs more than a line.
         let has_room = detail == Detail::Full && !sizes.is_touch();
         let switches = if has_room { Switches::Shown } else { Switches::Hidden };
-        Self { detail, switches, scale, sizes: sizes.scaled(scale) }
+        Self { detail, switches, scale, sizes: sizes.scaled(scale), is_diagram: false }
+    }
+
+    /// A look for the diagram, where the detail decides only how large the tiles are.
+    pub(super) fn of_diagram(detail: Detail, scale: f32, sizes: Sizes) -> Self {
+        Self { switches: Switches::Shown, is_diagram: true, ..Self::new(detail, scale, sizes) }
+    }
+
+    /// The look of a cable's card. In the diagram, that is as high as the boards, and shows everything.
+    pub(super) fn of_cable(self) -> Self {
+        if self.is_diagram { Self { detail: Detail::Full, ..self } } else { self }
     }
 
     /// Looks with a higher rank are tried first.
@@ -53,12 +63,10 @@ impl Look {
     /// go first.
     pub(super) fn all(sizes: Sizes, keeps_switches: bool) -> Vec<Self> {
         use Detail::{Brief, Compact, Full, Least};
-        use Switches::{InPlaceOfReceived, Shown};
         let plain = |detail| Self::new(detail, 1.0, sizes);
         let mut all = Vec::from([1.4, 1.2, 1.0].map(|scale| Self::new(Full, scale, sizes)));
         if keeps_switches && !sizes.is_touch() {
-            let smaller = [(Brief, Shown), (Compact, Shown), (Compact, InPlaceOfReceived)];
-            all.extend(smaller.map(|(detail, switches)| Self { switches, ..plain(detail) }));
+            all.extend([Brief, Compact].map(|it| Self { switches: Switches::Shown, ..plain(it) }));
         }
         all.extend([Brief, Compact, Least].map(plain));
         all
@@ -66,12 +74,12 @@ impl Look {
 
     /// The distance of a card's content from its left and right edge.
     pub(super) fn padding(self) -> f32 {
-        if self.detail >= Detail::Brief { space::M } else { space::S }
+        if self.detail >= Detail::Brief && !self.is_diagram { space::M } else { space::S }
     }
 
     /// The distance between the parts of a card, and below the last one.
     pub(super) fn gap(self) -> f32 {
-        if self.detail == Detail::Full { space::S } else { space::XS }
+        if self.detail == Detail::Full && !self.is_diagram { space::S } else { space::XS }
     }
 
     /// The height of a title with buttons beside it.

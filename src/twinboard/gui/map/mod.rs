@@ -9,6 +9,8 @@
 //!          ---> packets on their way (traffic) ---> along the Routes
 //! ```
 //!
+//! The dual board on a wide map has a layout of its own, the `diagram`.
+//!
 //! Many texts here are lists "in ever fewer words": the same statement from its longest form to its shortest. A card paints
 //! the first form that fits.
 
@@ -19,6 +21,7 @@ mod canvas;
 mod cards;
 mod client;
 mod cluster;
+mod diagram;
 mod drag;
 mod grid;
 mod held;
@@ -190,7 +193,7 @@ impl Map {
             has_windows: self.has_windows,
             needs_programs: self.is_of_lesson(),
         };
-        let places = self.layout.update(&cards, conditions);
+        let places = self.layout.update(ui, &cards, conditions);
         let mut boards: Vec<_> = cards.boards.iter().zip(&places.boards).collect();
         boards.sort_by(|(_, one), (_, other)| one.left().total_cmp(&other.left()));
         self.boards_from_left = boards.into_iter().map(|(board, _)| board.id.clone()).collect();
@@ -226,8 +229,12 @@ impl Map {
             } else {
                 Vec::new()
             };
-            cards.seat_guests(&mut places, &wires, all);
-            let routes = routes::routes(&cards, &places, &wires);
+            cards.seat_guests(ui, &mut places, &wires, all);
+            let routes = if places.look.is_diagram {
+                diagram::routes(ui, &cards, &places)
+            } else {
+                routes::routes(&cards, &places, &wires)
+            };
             if ui.interact(all.with_min_x(corner.x), id, Sense::CLICK).clicked() {
                 self.selected = None;
             }
@@ -391,7 +398,7 @@ impl Map {
         for (index, rect) in order {
             if let Some(board) = cards.boards.get(index) {
                 let new_bridge = if self.can_build { Some(&mut self.new_bridge) } else { None };
-                let title = board.show(canvas, *rect, new_bridge);
+                let title = board.show(canvas, *rect, &places.nodes[index], new_bridge);
                 if title.dragged() || title.drag_stopped() {
                     dragged = Some(Drag { board, title });
                 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use egui::{Color32, Painter, Pos2, Rect, Shape, Stroke, pos2};
 use twinboard_configuration::system::CableName;
+use twinboard_messaging::cable::Direction;
 
 use super::cards::{Cards, Style};
 use super::layout::Places;
@@ -21,31 +22,38 @@ const MAX_OBSTACLES: usize = 100;
 /// The way of a cable from the end that connects, as polylines, the legs. If the cable has a card
 /// of its own, that lies between two legs.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Route(Vec<Vec<Pos2>>);
+pub(super) struct Route {
+    legs: Vec<Vec<Pos2>>,
+    /// The line for the packets to the end that connects, if they have their own. It begins there, too.
+    way_back: Option<Vec<Pos2>>,
+}
 
 pub(super) type Routes = BTreeMap<CableName, Route>;
 
 impl Route {
     pub(super) fn of(line: Vec<Pos2>) -> Self {
-        Self(vec![line])
+        Self::of_legs(vec![line])
     }
 
-    /// The point after this part of the way; 0 is the start, 1 the end.
-    pub(super) fn along(&self, part: f32) -> Pos2 {
-        let lines = || self.0.iter().flat_map(|leg| leg.windows(2));
-        let mut remaining = lines().map(|ends| ends[0].distance(ends[1])).sum::<f32>() * part;
-        for ends in lines() {
-            let length = ends[0].distance(ends[1]);
-            if remaining <= length && length > 0.0 {
-                return ends[0].lerp(ends[1], remaining / length);
-            }
-            remaining -= length;
+    pub(super) fn of_legs(legs: Vec<Vec<Pos2>>) -> Self {
+        Self { legs, way_back: None }
+    }
+
+    pub(super) fn with_way_back(self, line: Vec<Pos2>) -> Self {
+        Self { way_back: Some(line), ..self }
+    }
+
+    /// Where a packet is after this part of its way; 0 is its sender, 1 its receiver.
+    pub(super) fn place_of_packet(&self, direction: Direction, done: f32) -> Pos2 {
+        match (direction, &self.way_back) {
+            (Direction::Out, _) => along(&self.legs, done),
+            (Direction::In, Some(line)) => along(std::slice::from_ref(line), 1.0 - done),
+            (Direction::In, None) => along(&self.legs, 1.0 - done),
         }
-        self.0.last().and_then(|leg| leg.last()).copied().unwrap_or_default()
     }
 
     pub(super) fn paint(&self, painter: &Painter, stroke: Stroke, is_dashed: bool) {
-        for leg in &self.0 {
+        for leg in self.legs.iter().chain(&self.way_back) {
             if is_dashed {
                 painter.extend(Shape::dashed_line(leg, stroke, 6.0, 4.0));
             } else {
@@ -60,7 +68,7 @@ impl Route {
             if !is_wanted {
                 continue;
             }
-            let Some((&tip, others)) = route.0.last().and_then(|leg| leg.split_last()) else {
+            let Some((&tip, others)) = route.legs.last().and_then(|leg| leg.split_last()) else {
                 continue;
             };
             let Some(before) = others.iter().rfind(|point| point.distance(tip) > 1.0) else {
@@ -77,8 +85,24 @@ impl Route {
     }
 
     fn reversed(&self) -> Self {
-        Self(self.0.iter().rev().map(|leg| leg.iter().rev().copied().collect()).collect())
+        Self::of_legs(
+            self.legs.iter().rev().map(|leg| leg.iter().rev().copied().collect()).collect(),
+        )
     }
+}
+
+/// The point after this part of the legs' length.
+fn along(legs: &[Vec<Pos2>], part: f32) -> Pos2 {
+    let lines = || legs.iter().flat_map(|leg| leg.windows(2));
+    let mut remaining = lines().map(|ends| ends[0].distance(ends[1])).sum::<f32>() * part;
+    for ends in lines() {
+        let length = ends[0].distance(ends[1]);
+        if remaining <= length && length > 0.0 {
+            return ends[0].lerp(ends[1], remaining / length);
+        }
+        remaining -= length;
+    }
+    legs.last().and_then(|leg| leg.last()).copied().unwrap_or_default()
 }
 
 /// The routes of all cables between boards, and of those from each program to the broker of its own board.
@@ -97,15 +121,15 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
         let legs = ends.into_iter().flatten().map(|(from, to)| leg(from, to, places, shift));
         let route = match wires.get(index) {
             Some(wire) => Route::of(wire.line.clone()),
-            None => Route(legs.collect()),
+            None => Route::of_legs(legs.collect()),
         };
         if let Some(opposite) = &cable.opposite {
             routes.insert(opposite.clone(), route.reversed());
         }
         routes.insert(cable.id.clone(), route);
     }
-    for (board, rect) in cards.boards.iter().zip(&places.boards) {
-        let mut nodes = board.nodes(*rect, places.look);
+    for ((board, rect), nodes) in cards.boards.iter().zip(&places.boards).zip(&places.nodes) {
+        let mut nodes = board.nodes.iter().zip(nodes.iter().copied());
         // The broker is the first node of its board.
         let Some((_, broker)) = nodes.next() else { continue };
         let port = |node: Rect| pos2(node.left(), node.top() + space::L);
@@ -114,7 +138,7 @@ pub(super) fn routes(cards: &Cards, places: &Places, wires: &[Wire]) -> Routes {
             let end = port(broker);
             let lane = f32::midpoint(rect.left(), place.left());
             let leg = vec![start, pos2(lane, start.y), pos2(lane, end.y), end];
-            routes.entry(CableName::new(node.id.as_str())).or_insert(Route(vec![leg]));
+            routes.entry(CableName::new(node.id.as_str())).or_insert(Route::of(leg));
         }
     }
     routes

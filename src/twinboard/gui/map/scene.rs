@@ -4,7 +4,6 @@
 use egui::{Color32, Pos2, Stroke};
 use twinboard_execution::run::story::{Place, Scene, Tone};
 use twinboard_execution::world::Snapshot;
-use twinboard_messaging::cable::Direction;
 
 use super::callout::Callout;
 use super::canvas::Canvas;
@@ -97,7 +96,7 @@ impl Canvas<'_> {
             route.paint(self.ui.painter(), Stroke::new(5.0, colour.gamma_multiply(0.4)), false);
             if let Some(done) = *done {
                 let done = if caption.tone == Tone::Lost { done * LOST_AT } else { done };
-                let at = route.along(if *direction == Direction::In { 1.0 - done } else { done });
+                let at = route.place_of_packet(*direction, done);
                 self.packet(at, DOT, colour, caption.tone == Tone::Lost);
             }
         }

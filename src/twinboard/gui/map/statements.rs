@@ -5,6 +5,7 @@ use super::Selection;
 use super::board::Abilities;
 use super::cards::Cards;
 use super::line::{Line, StripPart};
+pub(crate) use super::node::{RetainedStates, RetainedTopic};
 use super::traffic::Traffic;
 use crate::gui::context::view::ViewContext;
 
@@ -16,6 +17,8 @@ pub(crate) struct Statement {
     pub texts: Vec<String>,
     /// How many messages a running broker is said to retain, and to have queued.
     pub holdings: Option<(usize, usize)>,
+    /// What the diagram says that a broker retains.
+    pub retained: Vec<RetainedTopic>,
     /// How many messages are said to be queued for a program.
     pub queued: usize,
     /// Whether a node is shown as running, or a cable as one that packets pass.
@@ -25,7 +28,7 @@ pub(crate) struct Statement {
 /// Builds the cards as the map does, and returns what each node's and each cable's card says.
 pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
     let cards = Cards::new(cx, &Traffic::default(), None, Abilities::default());
-    let nodes = cards.boards.iter().flat_map(|board| &board.nodes).map(|node| {
+    let nodes = cards.boards.into_iter().flat_map(|board| board.nodes).map(|node| {
         let lines = node.lines.iter().filter_map(|line| match line {
             Line::State(texts, _)
             | Line::Session(texts)
@@ -50,12 +53,14 @@ pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
             holdings: holdings.map(|holdings| (holdings.retained, holdings.pending.total)),
             queued: node.queued,
             works: node.runs,
+            retained: node.retained,
         }
     });
     let cables = cards.cables.iter().map(|cable| Statement {
         part: Selection::Cable(cable.id.clone()),
         texts: cable.label.notes.iter().take(1).chain(&cable.state.0[..1]).cloned().collect(),
         holdings: None,
+        retained: Vec::new(),
         queued: 0,
         works: cable.condition.works(),
     });

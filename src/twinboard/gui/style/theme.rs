@@ -14,7 +14,8 @@ use egui::{
 use twinboard_messaging::mqtt::PacketKind;
 
 use super::tokens::{
-    DARK, KO, LIGHT, NARROW, OK, Palette, Sizes, UNKNOWN, bold_family, icon_family, radius, space,
+    DARK, KO, LIGHT, NARROW, OK, ON_KO, ON_STATE, Palette, Sizes, UNKNOWN, bold_family,
+    icon_family, radius, space,
 };
 
 /// The zoom for a projector.
@@ -225,12 +226,13 @@ pub(crate) fn machine_fill(palette: &Palette, board: usize) -> Color32 {
     palette.card.lerp_to_gamma(all[board % all.len()], 0.35)
 }
 
-/// The fill of a sensor that is OK (`true`), not OK, or in an unknown state (`None`).
-pub(crate) fn state_fill(state: Option<bool>) -> Color32 {
+/// The fill of a sensor that is OK (`true`), not OK, or in an unknown state (`None`), and the colour
+/// of its text.
+pub(crate) fn state_colours(state: Option<bool>) -> (Color32, Color32) {
     match state {
-        Some(true) => OK,
-        Some(false) => KO,
-        None => UNKNOWN,
+        Some(true) => (OK, ON_STATE),
+        Some(false) => (KO, ON_KO),
+        None => (UNKNOWN, ON_STATE),
     }
 }
 
@@ -262,7 +264,7 @@ pub(crate) fn strip(fill: Color32) -> Frame {
 
 /// The frame of a program's window. It has no fill: the renderer clears the window with that colour, which is faster.
 pub(crate) fn window_frame() -> Frame {
-    Frame::new().inner_margin(Margin::from(space::S))
+    Frame::new().inner_margin(Margin::from(vec2(space::S, space::XS)))
 }
 
 #[cfg(test)]

@@ -109,9 +109,9 @@ const fn rgb(colour: u32) -> Color32 {
 }
 
 /// A sensor that is OK.
-pub(crate) const OK: Color32 = rgb(0x004C_AF50);
-/// A sensor that is KO.
-pub(crate) const KO: Color32 = rgb(0x00F4_5B50);
+pub(crate) const OK: Color32 = rgb(0x0062_C466);
+/// A sensor that is KO. It is much darker than OK, for those who cannot tell red from green.
+pub(crate) const KO: Color32 = rgb(0x00BE_2222);
 /// A sensor whose state is unknown.
 pub(crate) const UNKNOWN: Color32 = rgb(0x00A8_AEB5);
 /// Tell brokers apart, by the index of their board. They are mixed with the background.
@@ -119,8 +119,9 @@ pub(crate) const MACHINES: [Color32; 4] =
     [rgb(0x0021_7AE0), rgb(0x009C_4DD6), rgb(0x0000_9E96), rgb(0x00C2_5B9B)];
 /// The outline of a tile that differs from its sensor.
 pub(crate) const WRONG: Color32 = rgb(0x00E8_8A00);
-/// Text and symbols on the colours above. White would have a contrast below 4 to 1.
+/// Text and symbols on the colours above, except on KO.
 pub(crate) const ON_STATE: Color32 = rgb(0x0012_1518);
+pub(crate) const ON_KO: Color32 = Color32::WHITE;
 
 /// The colours that differ between light and dark.
 #[derive(Debug, Clone, Copy)]
@@ -208,6 +209,11 @@ mod tests {
     }
 
     #[test]
+    fn ok_and_ko_differ_in_lightness() {
+        assert!(contrast(OK, KO) >= 2.7);
+    }
+
+    #[test]
     fn text_and_outlines_stand_out_from_their_backgrounds() {
         for palette in [LIGHT, DARK] {
             let texts = [
@@ -228,7 +234,7 @@ mod tests {
                 (palette.on_accent, palette.accent),
                 (palette.text, palette.button),
             ];
-            let sensors = [OK, KO, UNKNOWN].map(|fill| (ON_STATE, fill));
+            let sensors = [(ON_STATE, OK), (ON_KO, KO), (ON_STATE, UNKNOWN)];
             for (text, fill) in plain.into_iter().flatten().chain(tinted).chain(sensors) {
                 assert!(contrast(text, fill) >= 4.5, "{text:?} on {fill:?}");
             }

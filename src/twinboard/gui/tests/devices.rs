@@ -94,7 +94,7 @@ fn a_board_without_a_display_gets_one() {
 #[test]
 fn the_header_does_not_vouch_for_a_device_that_has_not_published() {
     let app = TestApp::new(&greenhouse(&[("greenhouse/plug", None)]).snapshot());
-    app.expect(&["Plug waits for its device to publish"]);
+    app.expect(&["plug waits for its device to publish"]);
 }
 
 /// The greenhouse with tiles on its panel. Each has a topic at the greenhouse's broker, and the

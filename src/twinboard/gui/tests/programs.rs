@@ -4,7 +4,7 @@
 
 use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::program::state::Line;
-use twinboard_messaging::program::{ConnectionState, IgnoredMessage, Level, SensorName};
+use twinboard_messaging::program::{ConnectionState, IgnoredMessage, Level, Origin, SensorName};
 
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};
@@ -88,10 +88,9 @@ fn a_click_without_a_connection_is_shown_as_not_sent() {
 }
 
 #[test]
-fn monitors_show_ignored_messages_and_the_last_update() {
+fn monitors_show_an_ignored_message_until_the_next_change() {
     let mut snapshot = fixtures::dual_board();
     let state = &mut program_mut(&mut snapshot, "card2_monitor").state;
-    state.updated = Some(Duration::from_secs(7));
     state.ignored_count = 3;
     state.ignored = Some(IgnoredMessage {
         at: Duration::from_secs(9),
@@ -99,19 +98,22 @@ fn monitors_show_ignored_messages_and_the_last_update() {
         reason: String::from("not JSON"),
     });
     let app = window(&snapshot, "card2_monitor");
-    app.expect(&["Updated: 12:00:07"]);
     app.expect(&["3 messages ignored, the last at 12:00:09 on sensors/card1: not JSON"]);
-    app.expect(&["Received from Board 1"]);
+    let says_ignored = |app: &TestApp| app.painted().iter().any(|text| text.contains("ignored"));
+    assert!(says_ignored(&app));
+    let sensor = &mut program_mut(&mut snapshot, "card2_monitor").state.own_sensors[0];
+    sensor.origin = Some((Origin::Clicked, Duration::from_secs(10)));
+    assert!(!says_ignored(&window(&snapshot, "card2_monitor")));
 }
 
 #[test]
 fn totals_and_captions_are_there_at_every_size() {
     let snapshot = fixtures::dual_board();
     let least =
-        arrangement::min_size(snapshot.program(&program("card2_monitor")).expect("a program").1);
+        arrangement::min_size(snapshot.program(&program("global_display")).expect("a program").1);
     for size in [least, vec2(least.x, 900.0), vec2(900.0, least.y), DESKTOP] {
-        let app = TestApp::window(&snapshot, "card2_monitor", size);
-        for text in ["Card 2 monitor", "Received from Board 1", "OK: 5", "KO: 1", "Unknown: 0"] {
+        let app = TestApp::window(&snapshot, "global_display", size);
+        for text in ["Global display", "Received from Board 1", "Sensor 6", "1 KO, 5 OK"] {
             assert!(app.painted().contains(&text), "{text} at {size}: {:?}", app.painted());
         }
     }
@@ -176,21 +178,29 @@ fn the_window_of_a_stopped_program_has_a_start_button() {
 }
 
 #[test]
-fn a_program_says_that_its_broker_does_not_run() {
+fn only_the_lab_says_that_the_broker_of_a_program_does_not_run() {
     let snapshot = SimLab::builtin("dual-board").act("board1", Action::Stop).snapshot();
-    window(&snapshot, "card1_monitor").expect(&["Not connected: its broker does not run"]);
+    let reason = "Not connected: its broker does not run";
+    let own = window(&snapshot, "card1_monitor");
+    assert!(own.shows_part("Not connected: ") && !own.shows_part(reason));
+    let mut lab = TestApp::new(&snapshot);
+    lab.select("Card 1 monitor");
+    lab.expect(&[reason]);
 }
 
 #[test]
-fn a_window_is_painted_again_when_its_states_get_old() {
+fn a_window_is_painted_again_only_for_what_its_program_learns() {
     let mut lab = SimLab::builtin("dual-board");
-    let snapshots = [lab.snapshot(), lab.act("card2_monitor", Action::Kill).snapshot()];
+    let snapshots = [
+        lab.snapshot(),
+        lab.act("card2_monitor", Action::Kill).click("card1_monitor", 1).snapshot(),
+        lab.cut("bridge_to_broker1").snapshot(),
+    ];
     let contexts = snapshots.each_ref().map(fixtures::context);
-    let [before, after] = contexts
+    let [before, wrong, cut] = contexts
         .each_ref()
         .map(|cx| ProgramWindow::find(cx, &program("global_display")).expect("a program"));
-    assert_eq!(before.program.state, after.program.state);
-    assert!(before.looks_like(&before) && !before.looks_like(&after));
+    assert!(before.looks_like(&wrong) && !wrong.looks_like(&cut));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 //! Tests that the Lab stands still while the user works in it. A selection or a failure moves no
-//! board on the map, and no lane of the timeline moves under the pointer. Only a change of the
+//! board on the map, and no lane of the timeline. Only a change of the
 //! system or of the window's size may rearrange the map.
 
 use std::collections::BTreeMap;
@@ -9,8 +9,8 @@ use twinboard_configuration::conf::builtin;
 use super::*;
 use egui_kittest::kittest::Queryable;
 
-/// The Lab beside the three windows on a laptop, alone there, and below them on a large screen.
-const SIZES: [egui::Vec2; 3] = [vec2(1028.0, 724.0), vec2(1354.0, 724.0), vec2(1918.0, 546.0)];
+/// The Lab without room for the diagram, alone on a laptop, and below the three windows on a large screen.
+const SIZES: [egui::Vec2; 3] = [vec2(1028.0, 724.0), vec2(1354.0, 724.0), vec2(1918.0, 650.0)];
 
 /// The parts on the map. Each has a card with the accessible name "Select NAME: STATE".
 fn selectable_parts(app: &TestApp) -> Vec<String> {
@@ -91,18 +91,20 @@ fn two_boards_are_stacked_only_on_a_phone() {
 }
 
 #[test]
-fn a_lane_with_an_event_comes_first_but_not_under_the_pointer() {
+fn no_click_or_failure_moves_a_lane_of_the_timeline() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
-    let first = |app: &TestApp| {
-        app.names().into_iter().find(|name| name.starts_with("Timeline of")).expect("a lane")
+    app.frames(20);
+    let lanes = |app: &TestApp| -> Vec<_> {
+        let all = app.names().into_iter().filter(|name| name.starts_with("Timeline of"));
+        all.map(|name| (app.place(&name), name.split(':').next().map(str::to_owned))).collect()
     };
-    app.harness.hover_at(app.place("Timeline of Sensor 1 at*").center());
-    // This key cuts the bridge, which is an event in its lane.
-    app.press(Key::C);
-    assert!(first(&app).starts_with("Timeline of Sensor 1"));
-    app.harness.hover_at(egui::Pos2::ZERO);
-    app.frames(2);
-    assert!(first(&app).starts_with("Timeline of Bridge"));
+    let before = lanes(&app);
+    assert!(before.len() > 5, "{before:?}");
+    for button in ["Click sensor 5*", "Cut cable*", "Click sensor 2*", "Restart Global display on*"]
+    {
+        app.click(button);
+        assert_eq!(lanes(&app), before, "{button}");
+    }
 }
 
 #[test]

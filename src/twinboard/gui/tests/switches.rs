@@ -23,7 +23,7 @@ fn dual_board(size: egui::Vec2) -> TestApp {
     app
 }
 
-/// The Lab beside the windows of the programs, on a screen of 1366x768.
+/// A Lab that is too narrow for the diagram.
 fn on_laptop() -> TestApp {
     dual_board(vec2(1028.0, 724.0))
 }
@@ -313,28 +313,6 @@ fn a_name_that_crowds_the_map_leaves_the_focus_and_the_switches() {
     assert_eq!(app.place("Retain of Card 2 monitor"), roomy);
 }
 
-/// The Lab's sizes are those at 1366x768, and with *A+* at 1920x1080, also above a taskbar.
-#[test]
-fn all_switches_are_on_the_map_beside_the_programs_windows() {
-    for size in [vec2(1028.0, 724.0), vec2(1278.0, 364.0), vec2(1278.0, 346.0)] {
-        // A lab in real time has no bar for the time.
-        let size = size + vec2(0.0, 44.0);
-        let mut app = dual_board(size);
-        app.press(Key::F9);
-        app.harness.set_size(size);
-        app.frames(8);
-        for name in [
-            "Disk of Board 1's broker",
-            "Disk of Board 2's broker",
-            "Retain of Card 1 monitor",
-            "Persistent session of Card 2 monitor",
-            "QoS 2 of Global display",
-        ] {
-            assert!(app.place(name).bottom() <= app.place("Pause the run").top(), "{size}: {name}");
-        }
-    }
-}
-
 /// The guide's second and third experiment, and what a user does next.
 #[test]
 fn an_earlier_experiment_does_not_return() {
@@ -469,13 +447,11 @@ fn nothing_is_red_when_a_stopped_program_misses_a_click_because_of_switches() {
 
 #[test]
 fn a_switch_that_is_scrolled_away_is_in_the_inspector() {
-    let size = vec2(1278.0, 346.0);
-    let mut app = dual_board(size);
-    app.press(Key::F9);
-    app.harness.set_size(size);
-    app.frames(8);
+    let mut app = dual_board(LAPTOP);
+    let bar = app.place("Files").right_center() + vec2(100.0, 0.0);
+    app.drag(bar, bar - vec2(0.0, 300.0));
     let name = "QoS 2 of Global display";
-    assert!(app.place(name).center().y > app.place("Pause the run").top(), "it is scrolled away");
+    assert!(app.place(name).center().y > app.place("Files").top(), "it is scrolled away");
     app.select("Global display");
     app.frames(8);
     assert_eq!(app.harness.query_all_by_label(name).count(), 2);

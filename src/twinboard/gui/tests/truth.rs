@@ -101,21 +101,24 @@ fn a_queued_state_says_how_long_it_took() {
     click_sensor(&mut app, 2);
     wait(&mut app, 4);
     app.expect(&[
-        "The displays are behind: 1 message is queued",
+        "The bridge is cut, and the displays are behind: 1 message is queued",
         "Sensor 2 = KO: queued at Board 1's broker, for 5 s.",
     ]);
+    app.expect(&[
+        "Global display shows sensor 2 as OK; this may be out of date; wrong, the sensor is KO",
+    ]);
     let window = TestApp::window(&app.snapshot(), "global_display", LAPTOP);
-    assert_eq!(
-        window.names().iter().filter(|name| name.contains("wrong, the sensor is KO")).count(),
-        1
-    );
+    assert!(!window.shows_part("wrong"), "only the Lab knows that");
     app.click("Mend cable bridge_to_broker1");
     wait(&mut app, 10);
     app.expect(&[
         GREEN_HEADER,
         "delivered to Card 2 monitor and Global display. It was queued at Board 1's broker for",
     ]);
-    let names = TestApp::window(&app.snapshot(), "global_display", LAPTOP).names();
+    let window = TestApp::window(&app.snapshot(), "global_display", LAPTOP);
+    assert!(!window.shows_part(" late"), "a payload does not tell when it was published");
+    app.select("Global display");
+    let names = app.names();
     assert!(
         names
             .iter()
@@ -164,7 +167,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
         let mut app = lab();
         app.click_all(&["Settings of bridge_to_broker1", change, "Cut cable bridge_to_broker1"]);
         click_sensor(&mut app, 2);
-        app.expect(&["The displays are behind", expected]);
+        app.expect(&["The bridge is cut, and the displays are behind", expected]);
         app.click("Mend cable bridge_to_broker1");
         wait(&mut app, 10);
         app.expect(&[GREEN_HEADER, "The retained message has brought the state after"]);

@@ -75,10 +75,12 @@ fn a_display_that_waits_for_a_frozen_broker_has_lost_nothing() {
     lab.click("card1_monitor", 2)
         .act("board2", Action::Freeze)
         .act("global_display", Action::Restart);
-    display(&mut lab).expect(&["its broker is frozen"]);
+    assert!(!display(&mut lab).shows_part("frozen"), "only the Lab knows that");
     let mut app = TestApp::new(&lab.snapshot());
     app.frames(10);
     app.expect(&["Sensor 2 = KO: not restored yet"]);
+    app.select("Global display");
+    app.expect(&["its broker is frozen"]);
 }
 
 #[test]
@@ -216,7 +218,7 @@ fn the_queue_of_another_client_is_not_why_the_displays_are_behind() {
     assert_eq!(lab.snapshot().verdict.counts.waiting, 3);
     let mut app = TestApp::new(&lab.snapshot());
     app.frames(5);
-    app.expect(&["The displays are behind: 1 message is queued"]);
+    app.expect(&["The bridge is cut, and the displays are behind: 1 message is queued"]);
 }
 
 #[test]

@@ -60,7 +60,7 @@ pub(crate) fn message(packet: &PacketEvent) -> String {
 pub(crate) fn change(handshake: &Handshake) -> Option<String> {
     let Some(Occasion::Change(sensor, state)) = &handshake.occasion else { return None };
     let state = shortened(state, MAX_STATE_CHARS);
-    Some(visible(format!("{} → {state}", capitalized(&names::in_words(&sensor.title())))))
+    Some(visible(format!("{} → {state}", sensor.label())))
 }
 
 /// The text on an arrow, in ever fewer words.

@@ -1,6 +1,7 @@
 //! The buttons, dialogs and other controls that several windows share.
 
 pub(super) mod button;
+pub(super) mod cable_buttons;
 pub(super) mod comparison;
 pub(super) mod controls;
 pub(super) mod dialog;

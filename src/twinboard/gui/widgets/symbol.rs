@@ -31,11 +31,12 @@ pub(crate) fn state(
 /// Diagonal lines over `rect`, for a state that may be out of date.
 pub(crate) fn hatch(painter: &Painter, rect: Rect, colour: Color32) {
     let painter = painter.with_clip_rect(rect.intersect(painter.clip_rect()));
-    let stroke = Stroke::new(4.0, colour);
+    let step = (rect.height() / 4.0).max(12.0);
+    let stroke = Stroke::new(step / 3.0, colour);
     let mut x = rect.left() - rect.height();
     while x < rect.right() {
         painter.line_segment([pos2(x, rect.bottom()), pos2(x + rect.height(), rect.top())], stroke);
-        x += 12.0;
+        x += step;
     }
 }
 

@@ -232,8 +232,15 @@ fn show_board(
             Tile::Sensor(_, sensor) => {
                 let accuracy = &cx.accuracies().get(&program.name, &sensor.name);
                 let old_since = cx.old_since(program, sensor);
-                let face =
-                    SensorFace { sensor, clock: &cx.clock, old_since, accuracy, runs, sizes };
+                let face = SensorFace {
+                    sensor,
+                    clock: &cx.clock,
+                    old_since,
+                    accuracy,
+                    runs,
+                    sizes,
+                    text_sizes: None,
+                };
                 if face.show(ui, id, place, &face.label_in(name)).clicked() && runs {
                     let program = program.name.clone();
                     outbox.send(Command::Toggle { program, sensor: sensor.name.clone() });

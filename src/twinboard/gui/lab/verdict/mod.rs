@@ -402,8 +402,14 @@ impl Verdict {
                     .map(|words| format!(": {words}"))
                     .unwrap_or_default()
             };
-            let behind = format!("{who} {is} behind");
-            let verdict = Self::new(Level::Warn, format!("{behind}{why}"), "Display is behind");
+            let (behind, short) = match cut_bridges(snapshot) {
+                Some(cut) if viewers.len() == 1 => {
+                    (format!("{cut}, and {who} is behind"), "Bridge is cut")
+                }
+                Some(cut) => (format!("{cut}, and the displays are behind"), "Bridge is cut"),
+                None => (format!("{who} {is} behind"), "Display is behind"),
+            };
+            let verdict = Self::new(Level::Warn, format!("{behind}{why}"), short);
             Self { without_reason: Some(behind), ..verdict }
         };
         verdict.leading_to(Evidence::Callout)
@@ -431,7 +437,7 @@ impl Verdict {
             tile.truth.state.is_none()
                 && tile.owner.program().is_none_or(|owner| owner.run.is_alive())
         })?;
-        let name = text::capitalized(&tile.truth.name.title());
+        let name = tile.truth.name.label();
         let (text, place) = match tile.owner.program() {
             Some(owner) => (format!("{name} has no state yet"), owner),
             None => (format!("{name} waits for its device to publish"), tile.viewer),
@@ -450,6 +456,21 @@ pub(super) fn is_held_in_cable(snapshot: &Snapshot) -> bool {
         .cables
         .iter()
         .any(|cable| !cable.held.is_empty() || (is_in_flight && cable.state == CableState::Silent))
+}
+
+/// "The bridge is cut", if one is.
+fn cut_bridges(snapshot: &Snapshot) -> Option<String> {
+    let bridges = || snapshot.brokers().flat_map(|(_, broker)| &broker.bridges);
+    // The bridges between peers are called links.
+    let cut = bridges().filter(|bridge| {
+        bridge.cable != CableState::Whole && snapshot.system.opposite_bridge(&bridge.name).is_none()
+    });
+    match (cut.count(), bridges().count()) {
+        (0, _) => None,
+        (1, 1) => Some("The bridge is cut".to_owned()),
+        (1, _) => Some("A bridge is cut".to_owned()),
+        (count, _) => Some(format!("{count} bridges are cut")),
+    }
 }
 
 /// Says that a node is frozen or that its board has no power, or else `usual`.

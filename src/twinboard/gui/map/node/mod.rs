@@ -1,8 +1,11 @@
 //! Reads from a snapshot what the card of a node says. `paint.rs` decides how much of that has
-//! room.
+//! room, and `in_diagram.rs` does so for the diagram.
 
+mod in_diagram;
 mod paint;
+mod retained;
 mod switches;
+mod tiles;
 
 use std::time::Duration;
 
@@ -22,8 +25,12 @@ use twinboard_messaging::program::state::{DOUBLED, MISSING, RECEIVED, Shown};
 use twinboard_messaging::program::{self, SensorState};
 use twinboard_messaging::text::{capitalized, counted, joined, shortened, visible};
 
+#[cfg(test)]
+pub(crate) use self::retained::RetainedStates;
+pub(crate) use self::retained::RetainedTopic;
 use super::Selection;
 use super::board::Sources;
+use super::diagram::Wire;
 use super::line::{self, Line};
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
@@ -63,6 +70,10 @@ pub(super) struct NodeCard {
     pub exceptions: Vec<(u64, &'static str)>,
     /// What a broker retains and has queued.
     pub holdings: Option<Holdings>,
+    /// For the diagram: what a broker retains on each topic with states.
+    pub retained: Vec<RetainedTopic>,
+    /// For the diagram: a program's connection.
+    pub wire: Wire,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
     has_disk_trouble: bool,
     /// What a program shows of sensors, its own first.
@@ -198,6 +209,8 @@ impl NodeCard {
             queued: 0,
             exceptions: Vec::new(),
             holdings: None,
+            retained: Vec::new(),
+            wire: Wire::default(),
             has_disk_trouble: false,
             sensors: Vec::new(),
             folds_sensors: false,
@@ -238,6 +251,9 @@ impl NodeCard {
         if broker.reports_status {
             self.holdings = Some(Holdings::of(broker));
         }
+        if sources.is_dual_board {
+            self.retained = RetainedTopic::all_of(sources, host, broker);
+        }
     }
 
     fn describe_program(&mut self, sources: &Sources<'_>, host: &HostView, program: &ProgramView) {
@@ -274,6 +290,9 @@ impl NodeCard {
             let (words, level) = parts::connection(&sources.cx.system, program);
             (words.to_owned(), level)
         };
+        if sources.is_dual_board {
+            self.wire = Wire::of(program, sources.cut.contains(program.name.as_str()));
+        }
         let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
         self.exceptions = account.warnings().each_count(&Outcome::WARNINGS);
         if let count @ 1.. = sources.cx.unprocessed(&program.name) {

@@ -5,7 +5,7 @@
 //! for retained and queued messages), a program's sensors, and lines of text. On a crowded map,
 //! sensors and counts are folded: a remark beside the title stands for them.
 
-use egui::{Rect, Sense, pos2, vec2};
+use egui::{Rect, Sense, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command};
@@ -13,21 +13,19 @@ use twinboard_execution::world::request::LiveRequest;
 use twinboard_execution::world::request::Request;
 use twinboard_messaging::text::counted;
 
-use super::{CardAction, Holdings, NodeCard, ShownSensor};
-use crate::gui::boards::sensor::SensorFace;
+use super::{CardAction, Holdings, NodeCard};
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::map::canvas::{Canvas, take_top};
 use crate::gui::map::line::Line;
-use crate::gui::map::look::{Detail, Look, Switches};
+use crate::gui::map::look::{Detail, Look};
 use crate::gui::style::text;
-use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 use crate::gui::widgets::button::Button;
 
 impl NodeCard {
-    fn are_sensors_folded(&self, look: Look) -> bool {
+    pub(super) fn are_sensors_folded(&self, look: Look) -> bool {
         self.folds_sensors && look.detail == Detail::Least
     }
 
@@ -136,51 +134,9 @@ impl NodeCard {
             .max(look.sizes.target)
     }
 
-    /// The places of the sensors, from the top of `room` down: first the rows of the program's own
-    /// sensors, and then those of the received ones.
-    fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
-        if self.are_sensors_folded(look) {
-            return Vec::new();
-        }
-        let (own, others) =
-            self.sensors.split_at(self.sensors.partition_point(|sensor| sensor.state.of.is_none()));
-        let others = if look.switches == Switches::InPlaceOfReceived { &[] } else { others };
-        // The lines of text in each sensor: name and state share one, or have two, and the origin
-        // is a third.
-        let (own_lines, other_lines) = match look.detail {
-            Detail::Full if others.is_empty() => (3, 2),
-            Detail::Full => (2, 2),
-            Detail::Brief => (2, 1),
-            _ => (1, 1),
-        };
-        // The program's own sensors are buttons, and so at least as high as a target.
-        let own_height = (SensorFace::height(look.sizes, own_lines) + 2.0).max(look.sizes.target);
-        let other_height = SensorFace::height(look.sizes, other_lines);
-        let mut places = Vec::new();
-        for (group, lines, height) in
-            [(own, own_lines, own_height), (others, other_lines, other_height)]
-        {
-            let widths =
-                group.iter().map(|sensor| SensorFace::width(&sensor.state, look.sizes, lines));
-            let max_per_row =
-                how_many(room.width() + space::XS, widths.fold(0.0, f32::max) + space::XS);
-            // As few rows as possible, filled evenly.
-            let rows = group.len().div_ceil(max_per_row).max(1);
-            let columns = group.len().div_ceil(rows).max(1);
-            let step = (room.width() + space::XS) / times(columns);
-            for row in group.chunks(columns) {
-                let top = take_top(&mut room, height + space::XS).top();
-                places.extend((0..row.len()).map(|index| {
-                    let corner = pos2(room.left() + step * times(index), top);
-                    Rect::from_min_size(corner, vec2(step - space::XS, height))
-                }));
-            }
-        }
-        places
-    }
-
-    pub(in crate::gui::map) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
-        let Canvas { look, palette, .. } = *canvas;
+    /// Paints the card itself, and lets a click on it select the node.
+    pub(super) fn show_background(&self, canvas: &mut Canvas<'_>, rect: Rect) {
+        let palette = canvas.palette;
         let numbers = match self.numbers() {
             Some((texts, _)) if self.state.1 == Level::Good => Some(&texts[0]),
             _ => None,
@@ -191,6 +147,11 @@ impl NodeCard {
         let response = canvas.select(&self.part, rect, Sense::click(), &self.name, &state);
         let fill = if self.runs { palette.card } else { palette.board };
         canvas.card(&self.part, rect, fill, response.hovered());
+    }
+
+    pub(in crate::gui::map) fn show(&self, canvas: &mut Canvas<'_>, rect: Rect) {
+        let look = canvas.look;
+        self.show_background(canvas, rect);
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         let head = if rect.height() <= look.sizes.target {
             room
@@ -210,35 +171,38 @@ impl NodeCard {
                 );
             }
         }
-        let places = self.sensor_places(room, look);
-        room.min.y = places.last().map_or(room.top(), |last| last.bottom() + space::XS);
-        for (sensor, place) in self.sensors.iter().zip(places) {
-            self.show_sensor(canvas, sensor, place);
+        let below_sensors = self.show_sensors(canvas, room);
+        if below_sensors > room.top() {
+            room.min.y = below_sensors + space::XS;
         }
         for line in self.shown_lines(look) {
             self.show_line(canvas, line, take_top(&mut room, line.height(look)));
         }
     }
 
+    /// Shows the buttons at the right edge of the head, and returns the room that is left.
+    pub(super) fn show_buttons(&self, canvas: &Canvas<'_>, head: Rect) -> Rect {
+        if !canvas.has_buttons || !Self::has_button(canvas.look) {
+            return head;
+        }
+        let (last, mut room) = canvas.square_at_right(head.with_max_x(head.right() + space::XS));
+        // On a touch screen, the title has only *Restart*.
+        if self.can_stop && self.runs && !canvas.look.sizes.is_touch() {
+            let first;
+            (first, room) = canvas.square_at_right(room);
+            self.show_button(canvas, &CardAction::Node(Action::Stop), first);
+        }
+        if let Some(action) = &self.action {
+            self.show_button(canvas, action, last);
+        }
+        room
+    }
+
     /// The icon and the title, and at the right edge the state and a button.
-    fn show_head(&self, canvas: &Canvas<'_>, mut room: Rect) {
+    fn show_head(&self, canvas: &Canvas<'_>, head: Rect) {
         let Canvas { look, palette, .. } = *canvas;
         let (state, level) = self.shown_state();
-        if canvas.has_buttons && Self::has_button(look) {
-            let (square, rest) = canvas.square_at_right(room.with_max_x(room.right() + space::XS));
-            room = rest;
-            // On a touch screen, the title has only *Restart*.
-            if self.can_stop && !look.sizes.is_touch() {
-                let (square, rest) = canvas.square_at_right(room);
-                if self.runs {
-                    self.show_button(canvas, &CardAction::Node(Action::Stop), square);
-                    room = rest;
-                }
-            }
-            if let Some(action) = &self.action {
-                self.show_button(canvas, action, square);
-            }
-        }
+        let mut room = self.show_buttons(canvas, head);
         canvas.dot(room.right_center() - vec2(space::S, 0.0), self.state.1);
         room.max.x -= space::L + 2.0;
         let colour = if self.runs { palette.text } else { palette.weak };
@@ -259,7 +223,11 @@ impl NodeCard {
         }
         let rest = canvas.text(room, &[&self.title], font, colour);
         if shows_state {
-            self.show_state(canvas, rest);
+            canvas.remark(
+                rest,
+                &self.state_texts(look).0,
+                event_text::state_colour(palette, level),
+            );
         } else {
             self.show_remarks(canvas, rest);
         }
@@ -288,10 +256,10 @@ impl NodeCard {
         self.exception_texts().iter().map(|text| format!("{state}, {text}")).collect()
     }
 
-    /// Shows the state beside the title, for a node with which not all is well.
-    fn show_state(&self, canvas: &Canvas<'_>, room: Rect) {
+    /// The state with all that is wrong, in ever fewer words.
+    pub(super) fn state_texts(&self, look: Look) -> (Vec<String>, Level) {
         let (state, level) = self.shown_state();
-        let with_folded = match self.folded_remark(canvas.look) {
+        let with_folded = match self.folded_remark(look) {
             Some((texts, _)) if self.runs => Some(format!("{state}, {}", texts[0])),
             _ => None,
         };
@@ -310,7 +278,7 @@ impl NodeCard {
         if self.has_disk_trouble && self.runs {
             texts.push("Cannot save".to_owned());
         }
-        canvas.remark(room, &texts, event_text::state_colour(canvas.palette, level));
+        (texts, level)
     }
 
     /// Shows beside the title what this look has no line for, or else the node's remarks.
@@ -392,30 +360,6 @@ impl NodeCard {
                 canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())));
             }
             CardAction::Client(request) => canvas.outbox.send(request.clone()),
-        }
-    }
-
-    /// A click is the same as in the program's own window. If the program does not run, it selects the program.
-    fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
-        let ShownSensor { state: sensor, old_since, accuracy } = shown;
-        let face = SensorFace {
-            sensor,
-            clock: &canvas.cx.clock,
-            old_since: *old_since,
-            accuracy,
-            runs: self.runs,
-            sizes: canvas.look.sizes,
-        };
-        let label = face.label_in(&self.name);
-        if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
-            return;
-        }
-        if self.runs {
-            canvas
-                .outbox
-                .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });
-        } else {
-            canvas.clicked = Some(self.part.clone());
         }
     }
 }

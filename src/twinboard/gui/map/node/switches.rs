@@ -11,24 +11,40 @@ use crate::gui::style::tokens::space;
 use crate::gui::widgets::node_switch::SwitchFace;
 
 impl NodeCard {
-    /// Shows a program's switches in place of the text about its `session`, unless they do not fit.
+    /// Shows a node's switches in place of the text about its `session`, unless they do not fit. In a
+    /// `room` that is as high as two targets, they wrap.
     pub(in crate::gui::map) fn show_switches(
         &self,
         canvas: &mut Canvas<'_>,
-        line: Rect,
+        room: Rect,
         session: &str,
     ) -> bool {
-        // The faces have a padding of their own.
-        let room = line.with_min_x(line.left() - space::XS).with_max_x(line.right() + space::S);
+        let target = canvas.look.sizes.target;
+        let height = room.height().min(target);
+        // The faces have a padding of their own, and a target is higher than a line.
+        let first = pos2(room.left() - space::XS, room.top() - (target - height).min(space::XS));
         for is_short in [false, true] {
             let faces = self.faces(canvas, is_short, session);
-            let width: f32 = faces.iter().map(|face| face.width(canvas.ui) + 2.0).sum();
-            if faces.is_empty() || width > room.width() {
+            let mut next = first;
+            let corners = faces.iter().map(|face| {
+                let width = face.width(canvas.ui) + 2.0;
+                if next.x + width > room.right() + space::S {
+                    next = pos2(first.x, next.y + target);
+                }
+                next.x += width;
+                next - vec2(width, 0.0)
+            });
+            let corners: Vec<_> = corners.collect();
+            if faces.is_empty() || next.y - first.y + height > room.height() + 0.5 {
                 continue;
             }
-            let mut corner = pos2(room.left(), line.top() - space::XS);
-            for face in faces {
-                corner.x += self.show_face(canvas, &face, corner, line) + 2.0;
+            for (face, corner) in faces.iter().zip(corners) {
+                self.show_face(
+                    canvas,
+                    face,
+                    corner,
+                    room.top() + corner.y - first.y + height / 2.0,
+                );
             }
             return true;
         }
@@ -39,7 +55,7 @@ impl NodeCard {
     pub(super) fn show_disk_switch(&self, canvas: &mut Canvas<'_>, line: Rect) -> Rect {
         let Some(face) = self.faces(canvas, false, "").pop() else { return line };
         let left = line.right() + space::XS - face.width(canvas.ui);
-        self.show_face(canvas, &face, pos2(left, line.top()), line);
+        self.show_face(canvas, &face, pos2(left, line.top()), line.center().y);
         line.with_max_x(left)
     }
 
@@ -59,21 +75,20 @@ impl NodeCard {
             .collect()
     }
 
-    /// Returns its width.
+    /// The text of the switch is at the height `middle`.
     fn show_face(
         &self,
         canvas: &mut Canvas<'_>,
         face: &SwitchFace<'_>,
         corner: egui::Pos2,
-        line: Rect,
-    ) -> f32 {
+        middle: f32,
+    ) {
         let rect = Rect::from_min_size(corner, vec2(face.width(canvas.ui), face.sizes.target));
-        if let Some(new) = face.show_at(canvas.ui, canvas.id(&self.part), rect, line.center().y) {
+        if let Some(new) = face.show_at(canvas.ui, canvas.id(&self.part), rect, middle) {
             canvas.request = Some(Request::SwitchNode(self.id.clone(), new));
         }
         if canvas.ui.clip_rect().contains(rect.center()) {
             canvas.with_switches.insert(self.id.clone());
         }
-        rect.width()
     }
 }

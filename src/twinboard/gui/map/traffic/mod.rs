@@ -19,7 +19,7 @@ use egui::{Stroke, Ui};
 use lucide_icons::Icon;
 
 pub(crate) use self::replay::can_replay;
-use twinboard_configuration::system::{Action, CableName, NodeName, System};
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName, System};
 use twinboard_execution::run::story::Tone;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
@@ -34,7 +34,7 @@ use twinboard_messaging::program::fence::is_fence;
 use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::standby;
 
-use self::replay::stopped_callout;
+use self::replay::{EarlierRetained, retained_at, stopped_callout};
 use super::Request;
 use super::callout::Callout;
 use super::canvas::Canvas;
@@ -85,6 +85,7 @@ pub(crate) struct Traffic {
     arrivals: BTreeMap<CableName, f64>,
     /// What sensors showed before the messages that are shown again, and until when they show it.
     earlier: BTreeMap<(NodeName, SensorName), (SensorState, f64)>,
+    earlier_retained: BTreeMap<(HostName, Topic), EarlierRetained>,
     /// The packet that the user has stopped while it was shown again, and the time at which all stands still.
     stopped: Option<(PacketEvent, f64)>,
     /// How long replays have stood still so far, in seconds.
@@ -242,6 +243,9 @@ impl Traffic {
                     } else if event.message().is_some() {
                         *self.lost.entry(event.connection.cable.clone()).or_default() += 1;
                     }
+                    if let Some((board, topic)) = retained_at(event) {
+                        self.earlier_retained.remove(&(board.clone(), topic.clone()));
+                    }
                     let is_steady = self.note_use(entry.at, event);
                     if let Some(Packet::ConnAck(answer)) = event.packet()
                         && !answer.reason.is_error()
@@ -380,6 +384,7 @@ impl Traffic {
         self.stopped = None;
         self.arrivals.clear();
         self.earlier.clear();
+        self.earlier_retained.clear();
     }
 }
 
@@ -431,7 +436,7 @@ impl Dot {
             return false;
         }
         let done = if self.arrived { done } else { done * LOST_AT };
-        let at = route.along(if self.direction == Direction::In { 1.0 - done } else { done });
+        let at = route.place_of_packet(self.direction, done);
         let radius = if self.kind == PacketKind::PUBLISH { DOT - 1.0 } else { DOT - 3.0 };
         canvas.packet(at, radius, self.colour(canvas), !self.arrived)
     }

@@ -1,18 +1,19 @@
 //! Shows earlier packets again, slowly and one after the other. While a replayed message is on its
-//! way, the sensors that it is about show their earlier states. The last click or restart can be
-//! replayed until the user breaks or repairs a part.
+//! way, the sensors that it is about show their earlier states, and so does the broker that will
+//! retain it. The last click or restart can be replayed until the user breaks or repairs a part.
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use egui::Ui;
 use lucide_icons::Icon;
-use twinboard_configuration::system::{Action, CableName, NodeName};
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName};
 use twinboard_execution::run::story::{Tone, payload_text};
 use twinboard_execution::trace::{Endpoint, Entry, Event, PacketEvent};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::lost_states::{REORDERED_ENTRIES, REORDERED_TIME};
 use twinboard_messaging::cable::Direction;
-use twinboard_messaging::mqtt::{Packet, PacketKind};
+use twinboard_messaging::mqtt::{Packet, PacketKind, Topic};
 use twinboard_messaging::program;
 use twinboard_messaging::program::count::CountMessage;
 use twinboard_messaging::program::fence::is_internal;
@@ -47,6 +48,15 @@ const HOPS_OF_LOOP: usize = 10;
 /// After a longer pause than this, a packet no longer counts as the effect of a click; in seconds.
 const PAUSE: f64 = 1.0;
 
+/// What a broker retained on a topic before a message that is shown again.
+#[derive(Debug)]
+pub(crate) struct EarlierRetained {
+    /// `None` if the trace does not tell it.
+    pub payload: Option<Bytes>,
+    /// When that message arrives, in egui's time.
+    until: f64,
+}
+
 /// Whether [`Traffic::replay`] has something to show.
 pub(crate) fn can_replay(cx: &ViewContext, start: Option<&Entry>) -> bool {
     start.is_some() || cx.last_action().is_some() || !cx.lab.loop_cuts.is_empty()
@@ -72,6 +82,16 @@ impl Traffic {
     ) -> Option<&SensorState> {
         let (state, until) = self.earlier.get(&(program.clone(), sensor.clone()))?;
         (self.now < *until).then_some(state)
+    }
+
+    /// What a board's broker retained before the message that is on its way to it again.
+    pub(crate) fn earlier_retained(
+        &self,
+        board: &HostName,
+        topic: &Topic,
+    ) -> Option<&EarlierRetained> {
+        let earlier = self.earlier_retained.get(&(board.clone(), topic.clone()));
+        earlier.filter(|earlier| self.now < earlier.until)
     }
 
     /// Lets what is shown again stand still at this packet, or go on.
@@ -192,6 +212,11 @@ impl Traffic {
                 self.arrivals.insert(dot.cable.clone(), start);
                 self.hold_states(snapshot, first, event, start);
             }
+            if let Some((board, topic)) = retained_at(event) {
+                let hold =
+                    || EarlierRetained { payload: retained_before(snapshot, event), until: start };
+                self.earlier_retained.entry((board.clone(), topic.clone())).or_insert_with(hold);
+            }
             self.dots.push(dot);
         }
         ui.ctx().request_repaint();
@@ -259,6 +284,33 @@ impl Traffic {
         }
         ui.ctx().request_repaint();
     }
+}
+
+/// The board whose broker has got a message to retain in this packet, and its topic.
+pub(super) fn retained_at(event: &PacketEvent) -> Option<(&HostName, &Topic)> {
+    if !event.message()?.retain || !event.outcome.arrived() {
+        return None;
+    }
+    event.receiver().as_board().zip(event.topic())
+}
+
+/// The payload that the message of `event` has replaced at its broker. The search ends at a start
+/// of that broker, because packets do not tell what came from its disk.
+fn retained_before(snapshot: &Snapshot, event: &PacketEvent) -> Option<Bytes> {
+    let place = retained_at(event)?;
+    let events = snapshot.entries.iter().rev().map(|entry| &entry.event);
+    let is_later = |other: &&Event| !matches!(other, Event::Packet(packet) if packet == event);
+    for earlier in events.skip_while(is_later).skip(1) {
+        match earlier {
+            Event::Packet(packet) if retained_at(packet) == Some(place) => {
+                return packet.message().map(|message| message.payload.clone());
+            }
+            Event::Node { node, .. } if node.as_str() == place.0.as_str() => return None,
+            Event::Power { board, .. } if board == place.0 => return None,
+            _ => {}
+        }
+    }
+    None
 }
 
 /// The content of a packet that has passed its cable already. Only a simulated run can go back to it.

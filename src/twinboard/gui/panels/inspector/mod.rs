@@ -233,9 +233,10 @@ fn node_sections(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView
 fn content(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let program = window.program;
     let sizes = theme::sizes(ui);
-    let height = sensors::least_height(program, sizes) - sizes.control - space::XS;
+    let height = sensors::least_height(program, sizes) - sizes.control;
     let (_, rect) = ui.allocate_space(vec2(ui.available_width(), height));
-    controls::show_in(ui, "window", rect, |ui| show_body(ui, window, outbox));
+    controls::show_in(ui, "window", rect, |ui| show_body(ui, &window.in_lab(), outbox));
+    sensors::show_notes(ui, &window.in_lab());
     ui.horizontal_wrapped(|ui| {
         if let Some((button, command)) = program_window::publish_button(window)
             && button.clicked(ui)

@@ -8,7 +8,7 @@ use twinboard_execution::world::history::{Change, ChangeKind};
 
 use super::condition::role_report;
 use super::lanes::{Span, SpanKind};
-use crate::gui::style::tokens::{ON_STATE, Palette, Sizes, WRONG, space};
+use crate::gui::style::tokens::{Palette, Sizes, WRONG, space};
 use crate::gui::style::{text, theme};
 use crate::gui::texts::event_text;
 
@@ -137,9 +137,13 @@ impl<'a> Canvas<'a> {
         let palette = self.palette;
         let rect = self.rect(span);
         let (fill, colour, edge) = match span.kind {
-            SpanKind::State(state, _) if is_strong => (theme::state_fill(state), ON_STATE, None),
             SpanKind::State(state, _) => {
-                (palette.card.lerp_to_gamma(theme::state_fill(state), 0.35), palette.text, None)
+                let (fill, colour) = theme::state_colours(state);
+                if is_strong {
+                    (fill, colour, None)
+                } else {
+                    (palette.card.lerp_to_gamma(fill, 0.35), palette.text, None)
+                }
             }
             SpanKind::Wrong => (Color32::TRANSPARENT, palette.text, Some(Stroke::new(2.0, WRONG))),
             SpanKind::Runs => (palette.button, palette.text, None),

@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, BridgeName};
-use twinboard_execution::run::story::Subject;
 use twinboard_execution::trace::Event;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::history::{Change, ChangeKind, Problem};
@@ -32,6 +31,8 @@ const USUAL_DELAY: Duration = Duration::from_millis(300);
 
 /// So many tallies have their lanes above the brokers. More would push the brokers out of view.
 const FEW_TALLIES: usize = 2;
+/// This many bridges have their lanes above the sensors. More would push the sensors out of view.
+const FEW_BRIDGES: usize = 2;
 
 /// What a lane shows.
 #[derive(Clone, Copy)]
@@ -81,13 +82,10 @@ pub(super) enum SpanKind {
     Spare,
 }
 
-/// All lanes, from the top down: the sensor in `focus`, what the system is about, the bridges and brokers, the other sensors,
-/// the programs, and the links between peers. But those in which nothing has happened `until` then come last.
-pub(super) fn sources<'a>(
-    cx: &'a ViewContext,
-    focus: Option<&Subject>,
-    until: Duration,
-) -> Vec<Source<'a>> {
+/// All lanes, from the top down: what the system is about, the bridges and brokers, the sensors,
+/// the programs, and the links between peers. The order depends only on the system, so no lane moves
+/// while it runs.
+pub(super) fn sources(cx: &ViewContext) -> Vec<Source<'_>> {
     let tallies =
         cx.programs().filter(|(_, program)| program.state.shown.number(MISSING).is_some());
     let mut numbers: Vec<_> = tallies.map(|(_, program)| Source::Numbers(program)).collect();
@@ -108,14 +106,17 @@ pub(super) fn sources<'a>(
     let lanes = |nodes: Vec<_>| nodes.into_iter().map(|(host, node)| Source::Node(host, node));
 
     // The groups are now joined, from the top down.
-    let mut sensors = sensor_lanes(cx, focus).into_iter();
-    let has_click = matches!(focus, Some(Subject::Sensor(..)));
-    let mut all = if has_click { sensors.next().unwrap_or_default() } else { Vec::new() };
+    let mut sensors = sensor_lanes(cx);
+    let mut bridges: Vec<_> =
+        bridges.iter().map(|bridge| Source::Bridge(bridge.name.as_str())).collect();
     // The user has added these tiles, so they come before the system's own sensors.
-    all.extend(device_lanes(cx, focus));
+    let mut all = device_lanes(cx);
     // A system without a balancer, a cluster, a standby or an HTTP listener is about its sensors.
-    if all.is_empty() && !parts::has_any(&cx.system) {
-        all.extend(sensors.next().unwrap_or_default());
+    if !parts::has_any(&cx.system) && !sensors.is_empty() {
+        if bridges.len() <= FEW_BRIDGES {
+            all.append(&mut bridges);
+        }
+        all.append(&mut sensors);
     }
     if cx.hosts.iter().any(|host| parts::cluster::is_node(&cx.system, &host.name)) {
         all.push(Source::Members);
@@ -127,50 +128,39 @@ pub(super) fn sources<'a>(
         all.append(&mut numbers);
     }
     all.extend(lanes(with_several_brokers));
-    all.extend(bridges.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
-    all.extend(lanes(brokers).chain(numbers).chain(sensors.flatten()).chain(lanes(programs)));
+    all.extend(bridges);
+    all.extend(lanes(brokers).chain(numbers).chain(sensors).chain(lanes(programs)));
     all.extend(peers.iter().map(|bridge| Source::Bridge(bridge.name.as_str())));
-    all.sort_by_cached_key(|source| !source.has_events(cx, until));
     all
 }
 
-/// A group of lanes for each sensor of a program: its true state, and then the tiles that show it. The sensor in `focus`
-/// comes first. A tile whose sensor is not known is a group by itself.
-fn sensor_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Vec<Source<'a>>> {
+/// For each sensor of a program, the lane of its true state, and then those of the tiles that show
+/// it. A tile whose sensor is not known has only its own lane.
+fn sensor_lanes(cx: &ViewContext) -> Vec<Source<'_>> {
     let tiles = cx.tiles();
     let with_known_sensor: BTreeSet<_> =
         tiles.iter().map(|tile| (&tile.viewer.name, &tile.shown.name)).collect();
-    let mut groups = Vec::new();
+    let mut lanes = Vec::new();
     for (_, program) in cx.programs() {
         for SensorState { name, .. } in &program.state.own_sensors {
-            let mut group = vec![Source::Truth(Owner::Program(program), name)];
+            lanes.push(Source::Truth(Owner::Program(program), name));
             for tile in tiles.iter().filter(|tile| tile.is_of(program, name)) {
-                group.push(Source::Shown(tile.viewer, &tile.shown.name, Some(tile)));
-            }
-            if let Some(Subject::Sensor(owner, sensor)) = focus
-                && (owner, sensor) == (&program.name, name)
-            {
-                groups.insert(0, group);
-            } else {
-                groups.push(group);
+                lanes.push(Source::Shown(tile.viewer, &tile.shown.name, Some(tile)));
             }
         }
         for SensorState { name, .. } in &program.state.remote_sensors {
             if !with_known_sensor.contains(&(&program.name, name)) {
-                groups.push(vec![Source::Shown(program, name, None)]);
+                lanes.push(Source::Shown(program, name, None));
             }
         }
     }
-    groups
+    lanes
 }
 
-/// Two lanes for each tile that shows the value of a device: what was published, and what the tile shows. The tile in `focus`
-/// comes first.
-fn device_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<'a>> {
+/// Two lanes for each tile that shows the value of a device: what was published, and what the tile shows.
+fn device_lanes(cx: &ViewContext) -> Vec<Source<'_>> {
     let tiles = cx.tiles().iter().filter(|tile| tile.owner.program().is_none());
-    let (first, others): (Vec<&Tile<'_>>, Vec<_>) =
-        tiles.partition(|tile| focus == Some(&Subject::of(tile)));
-    let lanes = first.into_iter().chain(others).flat_map(|tile| {
+    let lanes = tiles.flat_map(|tile| {
         [
             Source::Truth(tile.owner, &tile.truth.name),
             Source::Shown(tile.viewer, &tile.shown.name, Some(tile)),
@@ -180,41 +170,16 @@ fn device_lanes<'a>(cx: &'a ViewContext, focus: Option<&Subject>) -> Vec<Source<
 }
 
 impl<'a> Source<'a> {
-    /// Whether anything has happened in the lane until this time. Such lanes come first.
-    fn has_events(self, snapshot: &'a Snapshot, until: Duration) -> bool {
-        let marks = || self.marks(snapshot).into_iter().filter(|mark| mark.at <= until);
-        match self {
-            // A tile stays below its sensor.
-            Self::Shown(.., Some(tile)) => {
-                Self::Truth(tile.owner, &tile.truth.name).has_events(snapshot, until)
-            }
-            Self::Truth(Owner::Device(_), _) | Self::Members => true,
-            Self::Truth(..) | Self::Shown(..) => {
-                let mut values = marks().filter_map(|mark| match &mark.what {
-                    ChangeKind::Value(Some(state), text) => Some((state, text)),
-                    _ => None,
-                });
-                values.next().is_some_and(|first| values.any(|later| later != first))
-            }
-            Self::Node(_, node) if parts::can_move(&snapshot.system, node.name()) => true,
-            Self::Node(..) | Self::Bridge(_) => marks().next().is_some(),
-            Self::Numbers(_) | Self::Requests(_) => {
-                self.spans(snapshot, until).iter().any(|span| span.from <= until)
-            }
-        }
-    }
-
     /// Its title, which is bold, and the words after it.
     pub(super) fn title(self, snapshot: &Snapshot) -> (String, String) {
         let name = |program: &ProgramView| names::part(&snapshot.system, program.name.as_str());
-        let title = |sensor: &SensorName| names::in_words(&sensor.title());
         match self {
             Self::Truth(Owner::Program(program), sensor) => {
-                (title(sensor), format!("at {}", name(program)))
+                (sensor.label(), format!("at {}", name(program)))
             }
-            Self::Truth(Owner::Device(_), sensor) => (title(sensor), "at its device".to_owned()),
+            Self::Truth(Owner::Device(_), sensor) => (sensor.label(), "at its device".to_owned()),
             Self::Shown(program, _, Some(_)) => (String::new(), format!("on {}", name(program))),
-            Self::Shown(program, sensor, None) => (title(sensor), format!("on {}", name(program))),
+            Self::Shown(program, sensor, None) => (sensor.label(), format!("on {}", name(program))),
             Self::Node(_, node) => {
                 (names::part(&snapshot.system, node.name().as_str()), String::new())
             }
@@ -231,11 +196,7 @@ impl<'a> Source<'a> {
     /// Its whole name: "Sensor 2 on Global display".
     pub(super) fn name(self, snapshot: &Snapshot) -> String {
         let (title, words) = self.title(snapshot);
-        let title = if let Self::Shown(_, sensor, _) = self {
-            names::in_words(&sensor.title())
-        } else {
-            title
-        };
+        let title = if let Self::Shown(_, sensor, _) = self { sensor.label() } else { title };
         format!("{title} {words}").trim_end().to_owned()
     }
 

@@ -18,7 +18,6 @@ use egui::{
 };
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
-use twinboard_execution::run::story::Subject;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::history::{Change, ChangeKind};
 
@@ -53,10 +52,6 @@ pub(crate) struct Timeline {
     /// The index in [`LENGTHS`].
     length: usize,
     explanation: Option<Explanation>,
-    /// The sensor whose lanes are at the top.
-    focus: Option<Subject>,
-    /// The time until which events count for the order of the lanes.
-    sorted_at: Duration,
     /// The end of the axis in the last frame. It stays there while the user goes back in simulated time.
     end: Duration,
 }
@@ -72,24 +67,11 @@ struct Frame<'a> {
 
 impl Timeline {
     /// Shows the timeline in all of `ui`. Returns the entry of a packet that the user wants to see.
-    pub(crate) fn show(
-        &mut self,
-        ui: &mut Ui,
-        cx: &ViewContext,
-        focus: Option<&Subject>,
-        outbox: &Outbox,
-    ) -> Option<u64> {
-        // No lane moves under the pointer.
-        if !ui.rect_contains_pointer(ui.max_rect()) {
-            if let Some(focus) = focus {
-                self.focus = Some(focus.clone());
-            }
-            self.sorted_at = cx.now;
-        }
+    pub(crate) fn show(&mut self, ui: &mut Ui, cx: &ViewContext, outbox: &Outbox) -> Option<u64> {
         let (first_entry, _) = cx.lab.history.start.unwrap_or_default();
         self.explanation
             .take_if(|shown| shown.change.number < first_entry || shown.change.at > cx.now);
-        let sources = lanes::sources(cx, self.focus.as_ref(), self.sorted_at);
+        let sources = lanes::sources(cx);
         let mut all = ui.available_rect_before_wrap();
         let mut packet = None;
         if let Some(explanation) = &mut self.explanation {
@@ -190,10 +172,8 @@ impl Timeline {
             ui.allocate_space(vec2(all.width(), sizes.target)).1
         };
         show_axis(ui, frame, &cx.clock, Rect::from_x_y_ranges(range, place.y_range()));
-        let area = ScrollArea::vertical()
-            .id_salt(("lanes", &self.focus))
-            .auto_shrink(false)
-            .min_scrolled_height(0.0);
+        let area =
+            ScrollArea::vertical().id_salt("lanes").auto_shrink(false).min_scrolled_height(0.0);
         let height = if title_width > 0.0 {
             sizes.target
         } else {

@@ -6,23 +6,27 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+use serde_json::Value;
 use twinboard_configuration::system::{Command, HostName, NodeName, Role};
 use twinboard_execution::world::sim::World;
 use twinboard_execution::world::snapshot::CableState;
-use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::{Origin, SensorName};
 
 use super::claims::{Falsehood, ensure};
 use crate::gui::context::view::ViewContext;
 use crate::gui::map::Selection;
-use crate::gui::map::statements::{Statement, statements};
+use crate::gui::map::statements::{RetainedStates, Statement, statements};
 
 /// Returns the first statement of a card that the world contradicts, as the error.
 pub(super) fn check_cards(cx: &ViewContext, world: &World) -> Result<(), Falsehood> {
     for card in statements(cx) {
         match &card.part {
             Selection::Node(name) => match cx.system.find(name).map(|node| &node.role) {
-                Some(Role::Broker(_)) => check_broker(&card, &HostName::new(name.as_str()), world)?,
+                Some(Role::Broker(_)) => {
+                    check_broker(cx, &card, &HostName::new(name.as_str()), world)?;
+                }
                 Some(Role::Program(program)) if program.link.http => {
                     let has_session = says(&card, "session") || says(&card, "Connected");
                     ensure(!has_session, "an HTTP client is said to have a session", &card)?;
@@ -44,7 +48,12 @@ pub(super) fn says(card: &Statement, words: &str) -> bool {
 }
 
 /// Checks the role of a broker, and its numbers of retained and of queued messages.
-fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(), Falsehood> {
+fn check_broker(
+    cx: &ViewContext,
+    card: &Statement,
+    board: &HostName,
+    world: &World,
+) -> Result<(), Falsehood> {
     let replica = world.answering_replica(board);
     let serves = replica.is_some_and(|replica| replica.broker().is_some());
     let is_said_to_serve = says(card, "Serves clients") || says(card, "Has taken over");
@@ -59,6 +68,9 @@ fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(),
         return Ok(());
     }
     let (broker, disk) = world.machine(board);
+    if let Some(broker) = broker {
+        check_retained_states(cx, card, &broker.retained_messages())?;
+    }
     let real = if let Some(broker) = broker {
         (broker.status().retained, broker.queued().count())
     } else {
@@ -68,6 +80,37 @@ fn check_broker(card: &Statement, board: &HostName, world: &World) -> Result<(),
     // A standby has a change in its memory before a slow or a full disk has it.
     let has_disk_fault = world.has_disk_fault(board) && broker.is_none();
     ensure(shown == real || has_disk_fault, "other counts than the broker has", (card, real))
+}
+
+/// The states in the diagram must be those of the payloads that the broker `retains`, read as plain JSON.
+fn check_retained_states(
+    cx: &ViewContext,
+    card: &Statement,
+    retains: &BTreeMap<Topic, Bytes>,
+) -> Result<(), Falsehood> {
+    for shown in &card.retained {
+        let payload = retains.get(&shown.topic);
+        let json = payload.and_then(|payload| serde_json::from_slice::<Value>(payload).ok());
+        let is_true = match &shown.states {
+            RetainedStates::Nothing => payload.is_none(),
+            RetainedStates::Unknown => false,
+            RetainedStates::Unreadable => {
+                let has_state = |json: &Value| {
+                    json.as_object().is_some_and(|all| all.values().all(Value::is_boolean))
+                };
+                payload.is_some() && !json.as_ref().is_some_and(has_state)
+            }
+            RetainedStates::Known(states) => json.as_ref().is_some_and(|json| {
+                states.iter().all(|state| {
+                    let mut sensors = cx.programs().flat_map(|(_, it)| it.setup.sensors.iter());
+                    let sensor = sensors.find(|sensor| sensor.name == state.name);
+                    sensor.is_some_and(|sensor| json[&sensor.key].as_bool() == state.state)
+                })
+            }),
+        };
+        ensure(is_true, "other retained states than the broker has", (shown, payload))?;
+    }
+    Ok(())
 }
 
 /// The card of a subscriber that has ended must show the real length of its session's queue.

@@ -1,0 +1,131 @@
+//! Finds out what a program with sensors did last, for the line at the bottom of its window. It
+//! reads only the program's own state and settings.
+
+use std::time::Duration;
+
+use twinboard_execution::world::snapshot::ProgramView;
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::program::sensor::{self, Kept};
+use twinboard_messaging::program::sensors::SensorTopic;
+use twinboard_messaging::program::{Origin, SensorState};
+use twinboard_messaging::text::{joined, visible};
+
+/// The last thing that has changed a program's states.
+pub(super) struct Activity {
+    pub at: Duration,
+    /// From the longest wording to the shortest.
+    pub texts: Vec<String>,
+}
+
+impl Activity {
+    /// `None` until the program knows a state.
+    pub(super) fn of(program: &ProgramView) -> Option<Self> {
+        let state = &program.state;
+        let changes = state.sensors().filter_map(|sensor| Some((sensor, sensor.origin?)));
+        // In simulated time, a click can have the time of the start before it.
+        let (last, (origin, changed_at)) =
+            changes.max_by_key(|(_, (origin, at))| (*at, !is_of_start(*origin)))?;
+        // A message that confirms the states changes no tile, but it has been received or published.
+        let confirmed_at = state.updated.unwrap_or(changed_at).max(changed_at);
+        let (at, texts) = match origin {
+            Origin::Restored | Origin::Assumed => (changed_at, start_texts(program, changed_at)),
+            Origin::Clicked | Origin::Measured if state.remote_sensors.is_empty() => {
+                (confirmed_at, publication_texts(program, last))
+            }
+            Origin::Clicked | Origin::Measured => (changed_at, publication_texts(program, last)),
+            Origin::Live if state.own_sensors.is_empty() => {
+                (confirmed_at, arrival_texts(program, last))
+            }
+            Origin::Live => (changed_at, arrival_texts(program, last)),
+        };
+        Some(Self { at, texts })
+    }
+}
+
+fn is_of_start(origin: Origin) -> bool {
+    matches!(origin, Origin::Restored | Origin::Assumed)
+}
+
+/// The first topic on which the program publishes this sensor.
+fn published_topic<'a>(program: &'a ProgramView, sensor: &SensorState) -> Option<&'a SensorTopic> {
+    program.setup.sensor_topics.iter().find(|topic| topic.publish && topic.has(sensor.place))
+}
+
+fn publication_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String> {
+    let Some(SensorTopic { topic, qos, .. }) = published_topic(program, sensor) else {
+        return vec![format!("Changed {}.", sensor.name.title())];
+    };
+    let topic = visible(topic);
+    let is_click = matches!(sensor.origin, Some((Origin::Clicked, _)));
+    let published = format!("Published {topic}.");
+    if sensor.unsent {
+        vec![
+            format!("Published {topic}. No acknowledgement yet."),
+            "No acknowledgement yet.".into(),
+        ]
+    } else if *qos == QoS::AtMostOnce {
+        vec![
+            format!("Published {topic} with QoS 0, so unconfirmed."),
+            published,
+            "Published.".into(),
+        ]
+    } else if is_click {
+        vec![format!("Published {topic}. Its broker has it."), published, "Published.".into()]
+    } else {
+        vec![published, "Published.".into()]
+    }
+}
+
+fn arrival_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String> {
+    let Some(message) = &sensor.message else { return vec!["Received a state.".to_owned()] };
+    let topic = visible(&message.topic);
+    let mut texts = vec![format!("Received {topic}."), "Received a state.".to_owned()];
+    if let Some(published) = published_topic(program, sensor) {
+        texts.insert(0, format!("Received {topic}, and published {}.", visible(&published.topic)));
+    }
+    texts
+}
+
+/// Where the states have come from that the program took `at` the end of a start or a reconnection.
+fn start_texts(program: &ProgramView, at: Duration) -> Vec<String> {
+    let state = &program.state;
+    let sensors = || state.own_sensors.iter().chain(&state.remote_sensors);
+    let topics = |kept| {
+        let restored = sensors().filter(|sensor| sensor.origin == Some((Origin::Restored, at)));
+        let mut topics: Vec<&Topic> = Vec::new();
+        for message in restored.filter_map(|sensor| sensor.message.as_ref()) {
+            if message.kept == kept && !topics.contains(&&message.topic) {
+                topics.push(&message.topic);
+            }
+        }
+        (!topics.is_empty()).then(|| joined(topics.into_iter().map(visible), "and"))
+    };
+    let assumed = sensors().filter(|sensor| matches!(sensor.origin, Some((Origin::Assumed, _))));
+    let assumed: Vec<_> = assumed.map(|sensor| &sensor.name).collect();
+    if !assumed.is_empty() {
+        let long = format!("Started with the default for {}.", sensor::list(assumed));
+        return vec![long, "Started with defaults.".to_owned()];
+    }
+    let mut texts = match (topics(Some(Kept::Retained)), topics(Some(Kept::Session))) {
+        (Some(retained), Some(queued)) => vec![
+            format!("Restored from the retained {retained} and the queued {queued}."),
+            format!("Restored from the retained {retained} and its queue."),
+            format!("Restored from {retained} and its queue."),
+        ],
+        (Some(retained), None) => {
+            vec![
+                format!("Restored from the retained {retained}."),
+                format!("Restored from {retained}."),
+            ]
+        }
+        (None, Some(queued)) => {
+            vec![
+                format!("Restored from the queued {queued}."),
+                "Restored from its queue.".to_owned(),
+            ]
+        }
+        (None, None) => Vec::from_iter(topics(None).map(|live| format!("Restored from {live}."))),
+    };
+    texts.push("Restored its states.".to_owned());
+    texts
+}
