@@ -15,9 +15,13 @@ struct Desk {
 
 impl Desk {
     fn new() -> Self {
+        Self::with_screen("1920x1080x24")
+    }
+
+    fn with_screen(size: &str) -> Self {
         let mut server = Command::new("Xvfb");
         server.args(["-displayfd", "1", "-nolisten", "unix", "-noreset"]);
-        server.args(["-screen", "0", "1920x1080x24"]).stdout(Stdio::piped());
+        server.args(["-screen", "0", size]).stdout(Stdio::piped());
         let mut screen = Job::start(&mut server);
         let display = format!(":{}", screen.lines().next().expect("the number of the display"));
         let folder = tempfile::tempdir().expect("a folder");
@@ -143,6 +147,39 @@ fn card_2_restores_all_states_with_twinboards_brokers() {
 #[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto"]
 fn card_2_restores_all_states_with_mosquitto() {
     in_own_network(|| restart_card2("mosquitto"));
+}
+
+/// On this screen, *A+* leaves room for only one window.
+#[test]
+#[ignore = "needs user namespaces, Xvfb, openbox and xdotool"]
+fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
+    in_own_network(|| {
+        let desk = Desk::with_screen("1366x768x24");
+        let _manager = Job::start(desk.command("openbox").stderr(Stdio::null()));
+        wait_until("openbox runs", || !desk.output("xdotool get_num_desktops").is_empty());
+        let _program = Job::start(desk.command("twinboard").stderr(Stdio::null()));
+        let find = |title: &str| format!("xdotool search --onlyvisible --name {title}");
+        // Openbox adds 2 by 25 pixels to each. The row has three eighths of the height.
+        let sizes = [
+            ("Card.1", "453x263"),
+            ("Card.2", "454x263"),
+            ("Global", "453x263"),
+            ("^Twinboard", "1364x455"),
+        ];
+        let are_in_place = || {
+            let geometry = |title: &str| desk.output(&format!("{} getwindowgeometry", find(title)));
+            sizes.iter().all(|(title, size)| geometry(title).ends_with(size))
+        };
+        let press_f5 = || {
+            desk.output(&format!("{} windowactivate --sync", find("^Twinboard")));
+            desk.output("xdotool key F5");
+        };
+        wait_until("the first places", are_in_place);
+        press_f5();
+        wait_until("one window", || desk.output(&find("Card|Global")).is_empty());
+        press_f5();
+        wait_until("the same places again", are_in_place);
+    });
 }
 
 /// The program is paused, so that all input waits for one late frame.

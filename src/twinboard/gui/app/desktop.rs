@@ -199,7 +199,7 @@ struct DesktopApp<'a> {
 impl eframe::App for DesktopApp<'_> {
     /// This also runs while the Lab is out of sight, and `ui` does not.
     fn logic(&mut self, ctx: &Context, frame: &mut Frame) {
-        let has_frame = self.platform.measure_frame(ctx);
+        let has_frame = self.platform.measure_frame(frame);
         let geometries = &mut self.app.geometries;
         geometries.screen = self.platform.screen(ctx, frame);
         if !geometries.are_placed() && self.app.only_program.is_none() {

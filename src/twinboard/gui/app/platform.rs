@@ -54,12 +54,14 @@ impl Platform {
 
     /// Measures the frame of the Lab's window, and returns whether its size is known. On X11, a
     /// window gets its frame only after it has been shown.
-    pub(crate) fn measure_frame(&self, ctx: &Context) -> bool {
-        let info = ctx.input(|input| input.viewport().clone());
-        // A maximized window may lack its borders, and a single title bar would not be this high.
-        if let Some((outer, inner)) = info.outer_rect.zip(info.inner_rect)
-            && info.maximized != Some(true)
-            && let frame = ((outer.size() - inner.size()) * ctx.zoom_factor()).round()
+    pub(crate) fn measure_frame(&self, frame: &Frame) -> bool {
+        // egui's sizes would not do: after a change of the zoom, they are those of the old one for a frame.
+        if let Some(window) = frame.winit_window()
+            // A maximized window may lack its borders, and a single title bar would not be this high.
+            && !window.is_maximized()
+            && let outer = window.outer_size().to_logical::<f32>(window.scale_factor())
+            && let inner = window.inner_size().to_logical::<f32>(window.scale_factor())
+            && let frame = vec2(outer.width - inner.width, outer.height - inner.height).round()
             && frame.x >= 0.0
             && (10.0..2.0 * USUAL_FRAME.y).contains(&frame.y)
         {
