@@ -183,11 +183,14 @@ impl Canvas<'_> {
         let obstacles = filled.into_iter().chain(network_room).chain(self.taken.iter().copied());
 
         // The widths are tried in this order: that of a board, a narrow one, two boards, the view.
+        // The room below the diagram is wide and low, so there the text may also follow the title in its line.
         let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
         let column = if self.look.is_diagram { diagram::label_width(places) } else { column };
-        for width in [column, sizes.text * 16.0, 2.0 * column, view.width()] {
-            let galley =
-                self.callout_text(callout, width.min(view.width()) - 2.0 * PADDING.x - close_width);
+        let widths = [column, sizes.text * 16.0, 2.0 * column, view.width()];
+        let one_line = self.look.is_diagram.then_some((view.width(), ". "));
+        for (width, separator) in widths.map(|width| (width, "\n")).into_iter().chain(one_line) {
+            let text_width = width.min(view.width()) - 2.0 * PADDING.x - close_width;
+            let galley = self.callout_text(callout, separator, text_width);
             let content = vec2(
                 (galley.size().x + close_width).max(button_row.x),
                 galley.size().y + button_row.y,
@@ -203,14 +206,14 @@ impl Canvas<'_> {
         None
     }
 
-    /// Lays out the bold title of a callout, and its text below that.
-    fn callout_text(&self, callout: &Callout, width: f32) -> Arc<Galley> {
+    /// Lays out the bold title of a callout, and its text after the `separator`.
+    fn callout_text(&self, callout: &Callout, separator: &str, width: f32) -> Arc<Galley> {
         let sizes = self.look.button_sizes();
         let mut job = LayoutJob::default();
         job.append(&callout.title, 0.0, TextFormat::simple(sizes.bold_font(), self.palette.text));
         if !callout.text.is_empty() {
             let text_format = TextFormat::simple(sizes.font(), self.palette.text);
-            job.append(&format!("\n{}", callout.text), 0.0, text_format);
+            job.append(&format!("{separator}{}", callout.text), 0.0, text_format);
         }
         job.wrap.max_width = width;
         self.ui.painter().layout_job(job)

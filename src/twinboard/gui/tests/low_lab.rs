@@ -34,9 +34,9 @@ fn both_boards_and_the_bridge_show_without_scrolling_also_beside_panels() {
             let edge = app.place(if is_tab { "Pause the run" } else { "Timeline" }).top();
             assert!(app.place("Select bridge_to_broker1: *").bottom() < edge, "{screen:?}");
             let painted = app.painted();
-            let count = |text| painted.iter().filter(|it| **it == text).count();
+            let count = |text| painted.iter().filter(|it| it.lines().next() == Some(text)).count();
             assert_eq!(
-                ["Disk", "Retain", "QoS 2", "to restore"].map(count),
+                ["Disk", "Retain", "QoS 2", "restores from"].map(count),
                 [2, 2, 3, 2],
                 "{screen:?}"
             );
@@ -92,6 +92,19 @@ fn slow_motion_can_be_ended_from_its_diagram() {
     app.click("Slow motion on*");
     app.frames(80);
     app.expect(&["The displays are up to date"]);
+}
+
+#[test]
+fn the_label_of_a_delivered_click_stands_on_the_map() {
+    for size in [SMALL_LAPTOP, LAPTOP, DESKTOP] {
+        let screen = Screen { frame: vec2(2.0, 25.0), ..Screen::plain(size) };
+        let mut app = lab_on(screen, Folder::builtin("dual-board").expect("built in"));
+        app.press(Key::Num2);
+        app.expect(&["Sensor 2 = KO: delivered to Card 2 monitor and Global display"]);
+        let close = app.place("Close the explanation");
+        let display = app.place("Select Global display: *");
+        assert!((0.0..40.0).contains(&(close.top() - display.bottom())), "{size}: {close}");
+    }
 }
 
 #[test]

@@ -100,7 +100,8 @@ impl SensorFace<'_> {
 
     /// The name, the state and the note in the middle of `room`. A long name or value gets smaller.
     fn paint_centred(&self, painter: &Painter, room: Rect, sizes: TextSizes, colour: Color32) {
-        let name = self.wrapped_name(painter, sizes.name, room.width());
+        let has_spare_line = room.height() >= sizes.tile_height() + sizes.name * LINE;
+        let name = self.wrapped_name(painter, sizes.name, room.width(), has_spare_line);
         let note_height = sizes.note.map_or(0.0, |size| size * LINE);
         let is_wrapped = name.rows.len() > 1;
         let for_state =
@@ -124,12 +125,20 @@ impl SensorFace<'_> {
         }
     }
 
-    /// The name in one line, if it fits there in this font size or a smaller one, and else in two.
-    /// Its position is that of its middle.
-    fn wrapped_name(&self, painter: &Painter, size: f32, width: f32) -> Arc<Galley> {
+    /// The name in this font size or a smaller one. Unless the tile has a spare line, it wraps only in
+    /// the smallest size. Its position is that of its middle.
+    fn wrapped_name(
+        &self,
+        painter: &Painter,
+        size: f32,
+        width: f32,
+        has_spare_line: bool,
+    ) -> Arc<Galley> {
         let name = self.sensor.name.label();
         let needed = text::line(painter, &name, FontId::proportional(size), f32::INFINITY).size().x;
-        let size = if needed > width { (size * width / needed).floor() - 1.0 } else { size };
+        // Words do not fill two lines to their ends.
+        let room = if has_spare_line { 1.5 * width } else { width };
+        let size = if needed > room { (size * room / needed).floor() - 1.0 } else { size };
         let font = FontId::proportional(size.max(self.sizes.small));
         let mut job = LayoutJob::simple(name, font, Color32::PLACEHOLDER, width);
         job.wrap.max_rows = 2;

@@ -100,6 +100,9 @@ impl Wire {
                 lines.truncate(MAX_TOPICS - 1);
                 lines.push(counted(topics.len() - lines.len(), "more topic"));
             }
+            if *purpose == Use::Restore {
+                lines.insert(0, "restores from".to_owned());
+            }
             let format = TextFormat::simple(look.sizes.small_font(), Color32::PLACEHOLDER);
             let mut job = LayoutJob::single_section(lines.join("\n"), format);
             job.halign = Align::Center;
@@ -107,9 +110,6 @@ impl Wire {
             let topics = ui.painter().layout_job(job);
             let y = height + topics.size().y + ARROW_HEIGHT / 2.0;
             height = y + ARROW_HEIGHT / 2.0;
-            if *purpose == Use::Restore {
-                height += look.sizes.small;
-            }
             Arrow { purpose: *purpose, topics, y }
         });
         (arrows.collect(), height)
@@ -181,16 +181,6 @@ impl Wire {
                 if purpose == Use::Publish { (program, broker) } else { (broker, program) };
             let stroke = Stroke::new(if is_restore { 1.5 } else { 2.0 }, colour);
             symbol::arrow(painter, pos2(from, y), pos2(to, y), stroke, is_restore || self.is_cut);
-            if is_restore {
-                let below = pos2(lane.center().x, y + 2.0);
-                painter.text(
-                    below,
-                    egui::Align2::CENTER_TOP,
-                    "to restore",
-                    look.sizes.small_font(),
-                    palette.weak,
-                );
-            }
         }
     }
 }
