@@ -165,7 +165,7 @@ click 226 140 2
 click 1272 741 0
 for number in {10..69}; do
     import -window root -crop "$map" +repage "$work/click$number.ppm"
-    sleep 0.2
+    sleep 0.3
 done
 convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize assets/click.gif
 kill "${processes[-1]}"
