@@ -376,10 +376,12 @@ pub(crate) fn delay(
             }
             return Some(text);
         }
-        if hop.delay == Some(HopState::Queued) {
-            let Some(visit) = journey.visit_of(hop) else { continue };
-            let broker = names::broker(system, &visit.broker);
-            return Some(format!("It was queued at {broker} for {seconds:.0} s."));
+        if hop.delay == Some(HopState::Queued) && journey.visit_of(hop).is_some() {
+            // The time is that of the whole way, so all its queues are named.
+            let queued = way.iter().filter(|hop| hop.delay == Some(HopState::Queued));
+            let visits = queued.filter_map(|hop| journey.visit_of(hop));
+            let brokers = joined(visits.map(|visit| names::broker(system, &visit.broker)), "and");
+            return Some(format!("It was queued at {brokers} for {seconds:.0} s."));
         }
         if was_lost {
             return Some(format!("It was sent again, and arrived after {seconds:.0} s."));

@@ -128,6 +128,18 @@ fn a_queued_state_says_how_long_it_took() {
 }
 
 #[test]
+fn a_click_that_has_waited_in_two_queues_names_both() {
+    let mut app = lab();
+    app.click_all(&["Stop Card 2 monitor on the map", "Cut cable bridge_to_broker1"]);
+    click_sensor(&mut app, 2);
+    app.click("Mend cable bridge_to_broker1");
+    wait(&mut app, 10);
+    app.click("Start Card 2 monitor on the map");
+    wait(&mut app, 2);
+    app.expect(&["It was queued at Board 1's broker and Board 2's broker for"]);
+}
+
+#[test]
 fn a_state_that_a_restart_brings_again_is_not_late() {
     let mut app = lab();
     click_sensor(&mut app, 2);
