@@ -151,13 +151,14 @@ fn card_2_restores_all_states_with_mosquitto() {
 
 /// On this screen, *A+* leaves room for only one window.
 #[test]
-#[ignore = "needs user namespaces, Xvfb, openbox and xdotool"]
+#[ignore = "needs user namespaces, Xvfb, openbox, xdotool and ImageMagick"]
 fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
     in_own_network(|| {
         let desk = Desk::with_screen("1366x768x24");
         let _manager = Job::start(desk.command("openbox").stderr(Stdio::null()));
         wait_until("openbox runs", || !desk.output("xdotool get_num_desktops").is_empty());
-        let _program = Job::start(desk.command("twinboard").stderr(Stdio::null()));
+        let start = || Job::start(desk.command("twinboard").stderr(Stdio::null()));
+        let program = start();
         let find = |title: &str| format!("xdotool search --onlyvisible --name {title}");
         // Openbox adds 2 by 25 pixels to each. The row has three eighths of the height.
         let sizes = [
@@ -166,19 +167,36 @@ fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
             ("Global", "453x263"),
             ("^Twinboard", "1364x455"),
         ];
-        let are_in_place = || {
-            let geometry = |title: &str| desk.output(&format!("{} getwindowgeometry", find(title)));
-            sizes.iter().all(|(title, size)| geometry(title).ends_with(size))
-        };
+        let geometry = |title: &str| desk.output(&format!("{} getwindowgeometry", find(title)));
+        let are_in_place = || sizes.iter().all(|(title, size)| geometry(title).ends_with(size));
         let press_f5 = || {
             desk.output(&format!("{} windowactivate --sync", find("^Twinboard")));
             desk.output("xdotool key F5");
         };
+        let is_alone =
+            || geometry("Card|Global").is_empty() && geometry("^Twinboard").contains(" 1348x");
         wait_until("the first places", are_in_place);
         press_f5();
-        wait_until("one window", || desk.output(&find("Card|Global")).is_empty());
+        wait_until("one window", is_alone);
         press_f5();
         wait_until("the same places again", are_in_place);
+
+        press_f5();
+        wait_until("one window again", is_alone);
+        assert!(program.interrupt());
+        let _program = start();
+        let green = "import -window root -format %[fx:int(255*(mean.g-mean.r))] info:";
+        wait_until("the Lab shows OK tiles", || desk.output(green).parse().unwrap_or(0) > 4);
+        assert!(is_alone());
+        press_f5();
+        wait_until("the same places at the next start", are_in_place);
+
+        // With F9, the user asks for the windows although they are enlarged.
+        press_f5();
+        wait_until("one window once more", is_alone);
+        desk.output("xdotool key F9");
+        let has_a_third = || [" 453x", " 454x"].iter().any(|it| geometry("Global").contains(it));
+        wait_until("the display has a third of the width", has_a_third);
     });
 }
 

@@ -56,6 +56,8 @@ pub(crate) struct Geometries {
     purpose: Option<Purpose>,
     /// Where the Lab was before it became the only window.
     beside_others: Option<Geometry>,
+    /// egui's zoom in the last frame. It decides how large a point is.
+    zoom: Option<f32>,
     /// Where the Lab goes as soon as it no longer fills the screen.
     lab_target: Option<Geometry>,
 }
@@ -114,6 +116,7 @@ impl Geometries {
             awaits_frame: false,
             purpose: None,
             beside_others: None,
+            zoom: None,
             lab_target: None,
         }
     }
@@ -245,16 +248,34 @@ impl Geometries {
         snapshot: &Snapshot,
         open: &BTreeSet<NodeName>,
     ) {
+        self.forget_places(snapshot);
         let arrangement = arrangement::arrange(snapshot, self.screen);
-        for (name, geometry) in arrangement.monitors {
-            self.scales.remove(&name);
-            self.last_known.remove(&name);
-            self.initial.insert(name.clone(), geometry);
-            if open.contains(&name) {
-                self.move_to_initial(ctx, &name);
-            }
+        for name in arrangement.monitors.keys().filter(|name| open.contains(*name)) {
+            self.move_to_initial(ctx, name);
         }
         self.move_lab(ctx, arrangement.lab);
+    }
+
+    /// Lets the windows open at their default places the next time.
+    pub(crate) fn forget_places(&mut self, snapshot: &Snapshot) {
+        self.beside_others = None;
+        for (name, geometry) in arrangement::arrange(snapshot, self.screen).monitors {
+            self.scales.remove(&name);
+            self.last_known.remove(&name);
+            self.initial.insert(name, geometry);
+        }
+    }
+
+    /// While the Lab is the only window, a new zoom must not change where the others come back on the screen.
+    pub(crate) fn follow_zoom(&mut self, ctx: &Context, is_one_window: bool) {
+        let before = self.zoom.replace(ctx.zoom_factor());
+        let Some(before) = before.filter(|_| is_one_window) else { return };
+        let factor = before / ctx.zoom_factor();
+        let monitors = self.initial.values_mut().chain(self.last_known.values_mut());
+        for Geometry { pos, size } in monitors.chain(&mut self.beside_others) {
+            *pos = pos.map(|pos| pos * factor);
+            *size *= factor;
+        }
     }
 
     /// Gives the window of a program that was added later a place among those that are `open`, if the screen has room
@@ -502,6 +523,21 @@ mod tests {
             let second = start(&storage);
             assert_eq!((second.initial, second.earlier_lab), (saved, None));
         }
+    }
+
+    #[test]
+    fn windows_come_back_on_the_same_pixels_after_a_zoom_in_one_window() {
+        let snapshot = fixtures::dual_board();
+        let screen = Some(Screen::plain(vec2(1920.0, 1080.0)));
+        let mut geometries = Geometries { screen, ..Geometries::load(None) };
+        geometries.restore(&snapshot, false);
+        let ctx = Context::default();
+        geometries.follow_zoom(&ctx, true);
+        ctx.options_mut(|options| options.zoom_factor = 2.0);
+        geometries.follow_zoom(&ctx, true);
+        let (_, display) = snapshot.programs().last().expect("the display");
+        let half = Geometry { pos: Some(Pos2::new(640.0, 0.0)), size: vec2(319.0, 183.5) };
+        assert_eq!(geometries.initial(display), half);
     }
 
     #[test]

@@ -58,6 +58,9 @@ use super::style::theme;
 use super::widgets::IN_BROWSER;
 use crate::gui::context::view::ViewContext;
 
+/// A storage key.
+const ONE_WINDOW_FOR_SIZE_KEY: &str = "one window for size";
+
 /// After a click, a program's window waits so long for the result, and shows it in the same frame.
 const CLICK_WAIT: Duration = Duration::from_millis(25);
 
@@ -112,7 +115,9 @@ impl App {
             only_program: None,
             is_one_window: one_window,
             enlargement: None,
-            is_one_window_for_size: false,
+            is_one_window_for_size: storage
+                .and_then(|storage| eframe::get_value(storage, ONE_WINDOW_FOR_SIZE_KEY))
+                .unwrap_or_default(),
             geometries: Geometries::load(storage),
             quitting: false,
             has_warned_of_loss: false,
@@ -238,6 +243,7 @@ impl App {
     /// Saves what the next start needs.
     pub(crate) fn save(&self, storage: &mut dyn Storage) {
         self.geometries.save(storage, self.is_one_window);
+        eframe::set_value(storage, ONE_WINDOW_FOR_SIZE_KEY, &self.is_one_window_for_size);
         self.lab.save(storage);
     }
 
@@ -274,6 +280,8 @@ impl App {
         let had_windows = self.geometries.known_programs();
         // The choice of the last start holds. Without one, the room on the screen decides.
         let was_one_window = self.geometries.restore(snapshot, is_lesson);
+        // Unless this start asks for one window, the windows come back when there is room again.
+        self.is_one_window_for_size &= was_one_window == Some(true) && !self.is_one_window;
         let can_separate = || arrangement::can_separate(snapshot, self.geometries.screen);
         if !is_lesson && !self.is_one_window {
             self.is_one_window = was_one_window.unwrap_or_else(|| !can_separate());
@@ -295,7 +303,9 @@ impl App {
     /// slow motion, the Lab is the only one for that time.
     fn follow_enlargement(&mut self, ctx: &Context, snapshot: &Snapshot) {
         let now = (theme::is_enlarged(ctx), self.lab.wants_screen(ctx, snapshot));
-        if self.enlargement.replace(now).is_none_or(|before| before == now) {
+        let before = self.enlargement.replace(now);
+        self.geometries.follow_zoom(ctx, self.is_one_window);
+        if before == Some(now) || before.is_none() && !self.is_one_window_for_size {
             return;
         }
         let (is_enlarged, wants_screen) = now;
@@ -307,6 +317,7 @@ impl App {
         } else if has_no_room && !self.own_windows().is_empty() {
             self.is_one_window = true;
             self.is_one_window_for_size = true;
+            self.geometries.forget_places(snapshot);
             self.geometries.place_lab(ctx, snapshot, true);
         }
     }
