@@ -79,7 +79,7 @@ check_tools() {
 # Copies the README, the manual with its examples, and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,systems} assets/*.{png,gif,svg} \
+    tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} \
         src/messaging/broker/access/services tests/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
     # A package has no source code, so the links to it become plain text.
@@ -174,7 +174,7 @@ package_linux() {
     mkdir "$root/usr/bin"
     ln -s ../lib/twinboard/twinboard "$root/usr/bin/twinboard"
     install -D -m 644 assets/twinboard.desktop "$root/usr/share/applications/twinboard.desktop"
-    install -D -m 644 assets/icon.png "$root/usr/share/icons/hicolor/128x128/apps/twinboard.png"
+    install -D -m 644 assets/pictures/icon.png "$root/usr/share/icons/hicolor/128x128/apps/twinboard.png"
     copy_documents "$root/usr/share/doc/twinboard"
     cat LICENSE-MIT LICENSE-APACHE >"$root/usr/share/doc/twinboard/copyright"
 
@@ -232,7 +232,7 @@ package_macos() {
     cp -R "$target/page" "$app/Resources"
     ln -s ../Resources/page "$app/MacOS/page"
     if [ "$host" = macos ]; then
-        sips -s format icns assets/icon.png --out "$app/Resources/twinboard.icns" >/dev/null
+        sips -s format icns assets/pictures/icon.png --out "$app/Resources/twinboard.icns" >/dev/null
         # A signature without a developer's name. Without any, macOS calls the app damaged.
         codesign --force --sign - "$folder/Twinboard.app"
         try_program "$app/MacOS/twinboard"

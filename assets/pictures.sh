@@ -48,13 +48,13 @@ sleep 4
 click 226 140 2
 click 663 436 3
 click 226 140 4
-picture assets/cut-bridge.png
+picture assets/pictures/cut-bridge.png
 kill "${processes[-1]}"
 sleep 1
 
 start "$program" sim dual-board --seed 1 --windows
 sleep 8
-picture assets/simulated-time.png
+picture assets/pictures/simulated-time.png
 kill "${processes[-1]}"
 sleep 1
 
@@ -63,7 +63,7 @@ for shot in redundant-tree:22 cluster:16 gateway:14 primary-backup:31; do
     start "$program" "${shot%:*}" --data "$work/systems"
     sleep 4
     click 805 47 "${shot#*:}"
-    picture "assets/systems/${shot%:*}.png"
+    picture "assets/pictures/${shot%:*}.png"
     kill "${processes[-1]}"
     sleep 1
 done
@@ -76,7 +76,7 @@ xdotool type --delay 100 Garden
 xdotool key Return sleep 2
 drag 1270 100 600 100
 drag 1270 100 150 100
-picture assets/ring.png
+picture assets/pictures/ring.png
 kill "${processes[-1]}"
 sleep 1
 rm -rf "$work/twinboard"
@@ -89,7 +89,7 @@ click 477 213 2
 click 124 190 1
 click 207 116 3
 click 110 116 1
-picture assets/own-program.png
+picture assets/pictures/own-program.png
 kill "${processes[-1]}"
 sleep 1
 
@@ -104,7 +104,7 @@ sleep 4
 click 832 110
 click 130 232
 click 880 599 3
-picture assets/own-config.png
+picture assets/pictures/own-config.png
 kill "${processes[-1]}"
 sleep 1
 
@@ -119,10 +119,10 @@ click 683 100 1
 click 790 38 1
 click 226 140 2
 click 683 203 5
-picture assets/dual-board.png
-picture assets/lab-windows.png -crop 1366x288+0+0
+picture assets/pictures/dual-board.png
+picture assets/pictures/lab-windows.png -crop 1366x288+0+0
 click 1295 741 5
-picture assets/lab-why.png -crop "$lab"
+picture assets/pictures/lab-why.png -crop "$lab"
 xdotool key Escape sleep 1
 # A number on each region, "Topics", "Packets", and the details of the card 1 monitor.
 marks=()
@@ -131,21 +131,21 @@ for place in 195,38 370,332 450,372 170,600 900,741; do
     marks+=(-fill '#b0188c' -draw "translate $place circle 0,0 15,0"
         -fill white -draw "translate $place text -6,7 '$((++number))'")
 done
-picture assets/lab.png -pointsize 20 "${marks[@]}"
+picture assets/pictures/lab.png -pointsize 20 "${marks[@]}"
 click 380 140 1
 click 205 372 1
-picture assets/lab-topics.png -crop 1364x230+1+356
+picture assets/pictures/lab-topics.png -crop 1364x230+1+356
 click 266 372 2
-picture assets/lab-packets.png -crop 1364x364+1+356
+picture assets/pictures/lab-packets.png -crop 1364x364+1+356
 click 28 372
 click 110 436 1
-picture assets/lab-details.png -crop 1364x364+1+356
+picture assets/pictures/lab-details.png -crop 1364x364+1+356
 # "Cut", and sensor 1.
 xdotool key Escape sleep 1
 click 663 436 1
 click 80 140 4
-picture assets/lab-header.png -crop 1364x48+1+308
-picture assets/lab-map.png -crop 1364x276+1+388
+picture assets/pictures/lab-header.png -crop 1364x48+1+308
+picture assets/pictures/lab-map.png -crop 1364x276+1+388
 kill "${processes[-1]}"
 sleep 1
 
@@ -154,7 +154,7 @@ start "$program" dual-board --data "$work/loop" --one-window
 sleep 4
 click 590 191 4
 click 1255 722 7
-picture assets/loop.png
+picture assets/pictures/loop.png
 kill "${processes[-1]}"
 sleep 1
 
@@ -167,7 +167,7 @@ for number in {10..69}; do
     import -window root -crop "$map" +repage "$work/click$number.ppm"
     sleep 0.3
 done
-convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize assets/click.gif
+convert -delay 22 -loop 0 "$work"/click*.ppm +dither -colors 64 -layers optimize assets/pictures/click.gif
 kill "${processes[-1]}"
 sleep 1
 
@@ -181,4 +181,4 @@ for key in 2 n b n n n n; do
     xdotool key "$key" sleep 6
     import -window root -crop 1364x407+1+356 +repage "$work/handshake$((number++)).ppm"
 done
-convert -delay 200 -loop 0 "$work"/handshake?.ppm "$work/handshake6.ppm" +dither -colors 64 -layers optimize assets/handshake.gif
+convert -delay 200 -loop 0 "$work"/handshake?.ppm "$work/handshake6.ppm" +dither -colors 64 -layers optimize assets/pictures/handshake.gif
