@@ -80,7 +80,7 @@ check_tools() {
 copy_documents() {
     mkdir -p "$1"
     tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} \
-        src/messaging/broker/access/services tests/plant tests/programs/lamp.py |
+        src/messaging/broker/access/services tests/fixtures/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
     # A package has no source code, so the links to it become plain text.
     local page

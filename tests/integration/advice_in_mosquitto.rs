@@ -153,7 +153,7 @@ fn unknown_options(program: &str) -> BTreeSet<&'static str> {
         String::from_utf8_lossy(&output.expect("mosquitto runs").stderr)
             .contains(&format!("Unknown configuration variable \"{option}\""))
     };
-    include_str!("../golden/options.txt").lines().filter(is_unknown).collect()
+    include_str!("../fixtures/golden/options.txt").lines().filter(is_unknown).collect()
 }
 
 fn write_certificate(folder: &Path) {

@@ -8,8 +8,8 @@ use serde_json::Value;
 use crate::common::answer::shown;
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
-/// The expected output for `tests/triangle`.
-const TRIANGLE: &str = include_str!("../triangle/expected.txt");
+/// The expected output for `tests/fixtures/triangle`.
+const TRIANGLE: &str = include_str!("../fixtures/triangle/expected.txt");
 
 fn twinboard(arguments: &[&str]) -> Output {
     let mut command = Command::new(TWINBOARD);
@@ -25,12 +25,13 @@ fn run(arguments: &[&str]) -> (String, Option<i32>) {
 
 #[test]
 fn a_loop_of_three_bridges_is_found() {
-    let all = run(&["check", "tests/triangle", "--losses"]);
+    let all = run(&["check", "tests/fixtures/triangle", "--losses"]);
     assert_eq!(all, (TRIANGLE.to_owned(), Some(1)));
-    let (mistakes, _) = run(&["check", "tests/triangle"]);
+    let (mistakes, _) = run(&["check", "tests/fixtures/triangle"]);
     assert!(mistakes.contains("[loop]") && !mistakes.contains("[qos-cap]"), "{mistakes}");
     // The same files, without the programs of the scenario.
-    let files = ["north", "east", "west"].map(|name| format!("tests/triangle/{name}.conf"));
+    let files =
+        ["north", "east", "west"].map(|name| format!("tests/fixtures/triangle/{name}.conf"));
     let (text, status) = run(&["check", &files[0], &files[1], &files[2]]);
     assert!(text.starts_with(TRIANGLE.lines().next().expect("a line")), "{text}");
     assert_eq!(status, Some(1));
@@ -41,10 +42,10 @@ fn a_loop_of_three_bridges_is_found() {
 
 #[test]
 fn json_findings_have_id_file_and_line() {
-    let (text, status) = run(&["check", "tests/triangle", "--losses", "--format", "json"]);
+    let (text, status) = run(&["check", "tests/fixtures/triangle", "--losses", "--format", "json"]);
     let findings: Value = serde_json::from_str(&text).expect("JSON");
     assert_eq!(findings[0]["id"], "loop");
-    assert_eq!(findings[0]["file"], "tests/triangle/west.conf");
+    assert_eq!(findings[0]["file"], "tests/fixtures/triangle/west.conf");
     assert_eq!((&findings[0]["line"], status), (&Value::from(7), Some(1)));
     assert_eq!(findings.as_array().expect("a list").len(), TRIANGLE.matches("]: ").count());
 }
@@ -130,7 +131,8 @@ fn run_reports_the_findings_before_it_starts() {
     let folder = tempfile::tempdir().expect("a folder");
     let boards = ["north", "east", "west"].map(|name| {
         let file = format!("{name}.conf");
-        std::fs::copy(format!("tests/triangle/{file}"), folder.path().join(&file)).expect("a file");
+        std::fs::copy(format!("tests/fixtures/triangle/{file}"), folder.path().join(&file))
+            .expect("a file");
         format!("[[board]]\nname = \"{name}\"\nconf = \"{file}\"\n")
     });
     let scenario = format!("title = \"Triangle\"\n{}", boards.concat());

@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const BOARDS: [&str; 3] = ["north", "east", "west"];
 const BRIDGES: [&str; 3] = ["to_east", "to_west", "to_north"];
 
-/// The three brokers of `tests/triangle`, without programs.
+/// The three brokers of `tests/fixtures/triangle`, without programs.
 struct Triangle {
     live: RunningWorld,
     newest: Arc<Snapshot>,
@@ -32,7 +32,7 @@ struct Triangle {
 impl Triangle {
     /// Starts the brokers, and waits until all bridges are connected.
     fn start(folder: &Path, fuse: &str) -> Self {
-        let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/triangle");
+        let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/triangle");
         let mut scenario = format!("title = 'Triangle'\n{fuse}\n");
         for board in BOARDS {
             let conf = format!("{board}.conf");

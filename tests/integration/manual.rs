@@ -76,7 +76,7 @@ fn an_ellipsis_hides_only_its_own_place() {
 #[test]
 fn the_examples_of_the_reference_are_real_output() {
     for page in ["check-command.md", "finding-config-files.md", "verdict.md"] {
-        follow(page, &root().join("tests"));
+        follow(page, &root().join("tests/fixtures"));
     }
 }
 

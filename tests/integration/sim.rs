@@ -230,7 +230,7 @@ fn one_signal_ends_a_simulation_that_cannot_go_on() {
 #[test]
 fn a_loop_ends_a_run_and_is_its_result() {
     let folder = tempfile::tempdir().expect("a folder");
-    let triangle = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/triangle");
+    let triangle = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/triangle");
     for file in std::fs::read_dir(triangle).expect("the scenario") {
         let file = file.expect("a file");
         std::fs::copy(file.path(), folder.path().join(file.file_name())).expect("a copy");

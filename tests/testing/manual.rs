@@ -1,9 +1,9 @@
 //! For tests: compares the tables of the manual, and the golden files, with what the code generates. With
 //! `TWINBOARD_WRITE_MANUAL=1`, these files are written anew.
 
-/// Asserts that a file in `tests/golden` has this text.
+/// Asserts that a file in `tests/fixtures/golden` has this text.
 pub(crate) fn assert_golden(name: &str, text: &str) {
-    assert_unchanged(&format!("../../tests/golden/{name}"), |_| text.to_owned());
+    assert_unchanged(&format!("../../tests/fixtures/golden/{name}"), |_| text.to_owned());
 }
 
 /// Asserts that a page of the manual ends with a text that the code generates, from its first heading on.

@@ -187,7 +187,7 @@ mod tests {
         }
     }
 
-    /// The words for these reasons are in `tests/golden/lessons.txt`.
+    /// The words for these reasons are in `tests/fixtures/golden/lessons.txt`.
     #[test]
     fn a_lost_message_ends_with_one_reason() {
         // `parts` is the number of the question, and `place` is where on the map the message ends.

@@ -79,7 +79,8 @@ fn icon() -> Arc<IconData> {
 fn icon() -> Arc<IconData> {
     // The icon is decoded only once, because each frame asks for it, for each window.
     static ICON: std::sync::LazyLock<Arc<IconData>> = std::sync::LazyLock::new(|| {
-        let icon = eframe::icon_data::from_png_bytes(include_bytes!("../../../assets/pictures/icon.png"));
+        let icon =
+            eframe::icon_data::from_png_bytes(include_bytes!("../../../assets/pictures/icon.png"));
         Arc::new(icon.unwrap_or_default())
     });
     Arc::clone(&ICON)

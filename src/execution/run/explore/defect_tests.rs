@@ -15,8 +15,8 @@ use super::{attempt, schedule};
 use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 
-/// A defect, and in which scenario it is found within how many seeds. The scenario `teeth` is in
-/// `tests/teeth`, and has short queues.
+/// A defect, and in which scenario it is found within how many seeds. The scenario `short-queues` is
+/// in `tests/fixtures`.
 const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
     (Defect::ForgetsInbound, "dual-board", 1),
@@ -27,8 +27,8 @@ const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::ForgetsRelease, "dual-board", 1),
     (Defect::ResendsInDisorder, "counting", 3),
     (Defect::ReusesIds, "dual-board", 1),
-    (Defect::DropsOldest, "teeth", 31),
-    (Defect::RefusesSilently, "teeth", 31),
+    (Defect::DropsOldest, "short-queues", 31),
+    (Defect::RefusesSilently, "short-queues", 31),
     (Defect::LowersQos, "dual-board", 1),
     (Defect::KeepsRetainFlag, "dual-board", 1),
     (Defect::LosesRetainFlag, "dual-board", 1),
@@ -36,15 +36,15 @@ const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::ForgetsSubscriptions, "dual-board", 1),
     (Defect::KeepsStaleRetained, "dual-board", 1),
     (Defect::SkipsStoringRetained, "dual-board", 1),
-    (Defect::IgnoresDelete, "teeth", 1),
-    (Defect::BridgeDropsDeletes, "teeth", 5),
-    (Defect::BridgeEchoes, "teeth", 1),
+    (Defect::IgnoresDelete, "short-queues", 1),
+    (Defect::BridgeDropsDeletes, "short-queues", 5),
+    (Defect::BridgeEchoes, "short-queues", 1),
     (Defect::BridgeResendsRetained, "dual-board", 1),
     (Defect::BridgeCapsQos, "dual-board", 1),
     (Defect::DiskLosesDeliveryState, "dual-board", 9),
     (Defect::PublishesDefaults, "dual-board", 8),
     (Defect::SkipsUnchangedState, "dual-board", 1),
-    (Defect::SubscribesOnce, "teeth", 22),
+    (Defect::SubscribesOnce, "short-queues", 22),
     (Defect::CountsUnacknowledged, "counting", 1),
     (Defect::PassesOnToPeers, "redundant-tree", 1),
     (Defect::ForgetsDeletions, "redundant-tree", 79),
@@ -52,9 +52,9 @@ const FOUND: [(Defect, &str, u64); 31] = [
 ];
 
 fn planted_defects_scenario() -> Arc<System> {
-    let path = crate::testing::in_repository("tests/teeth");
+    let path = crate::testing::in_repository("tests/fixtures/short-queues");
     let opened = Folder::read(&path).expect("a folder").open("lab").expect("a valid scenario");
-    Arc::new(System::build("teeth", opened).expect("a valid system"))
+    Arc::new(System::build("short-queues", opened).expect("a valid system"))
 }
 
 fn fails(system: &Arc<System>, seed: u64) -> bool {
@@ -65,7 +65,7 @@ fn fails(system: &Arc<System>, seed: u64) -> bool {
 #[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
 fn each_defect_is_found_within_its_seeds() {
     let systems = builtin::NAMES.iter().map(|name| (*name, builtin_system(name)));
-    let systems: Vec<_> = systems.chain([("teeth", planted_defects_scenario())]).collect();
+    let systems: Vec<_> = systems.chain([("short-queues", planted_defects_scenario())]).collect();
     for (defect, scenario, within) in FOUND {
         let _planted = plant(defect);
         let (_, system) =

@@ -1,4 +1,4 @@
-//! Checks the [`Fate`] of a click or a message. The tests match types; `tests/golden/fates.txt` has
+//! Checks the [`Fate`] of a click or a message. The tests match types; `tests/fixtures/golden/fates.txt` has
 //! the words.
 //!
 //! Most use the dual board, and change the bridge's rule or disturb its cable. Sensor 2 belongs to

@@ -308,7 +308,7 @@ fn seeds_or(count: u32) -> Range<u64> {
 }
 
 /// The whole test of one built-in system: plays random schedules, and those that are kept in
-/// `tests/schedules`. Fails with one shrunk schedule for each kind of falsehood.
+/// `tests/fixtures/schedules`. Fails with one shrunk schedule for each kind of falsehood.
 fn judge(system: &str) {
     judge_lab(&Lab::builtin(system));
 }

@@ -1,7 +1,7 @@
 //! The schedules that the [judge](super) plays: script steps, each with a pause after it.
 //!
 //! A failure prints its schedule as text: a line `seed 7`, and then a line for each step, such as
-//! `kill the lab and start it; 0.5`. The files in `tests/schedules` have the same form. They keep
+//! `kill the lab and start it; 0.5`. The files in `tests/fixtures/schedules` have the same form. They keep
 //! the cases that few seeds reach, as regression tests.
 
 use std::fmt;
@@ -97,7 +97,7 @@ impl Lab {
 
     /// The schedules in the system's file, if it has one.
     pub(super) fn kept_schedules(&self) -> Vec<Schedule> {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/schedules");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/schedules");
         let file = folder.join(format!("{}.txt", self.system.name));
         if !file.exists() {
             return Vec::new();
