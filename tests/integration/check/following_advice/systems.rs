@@ -3,7 +3,7 @@
 
 use twinboard::random::Random;
 
-use crate::advice::USER;
+use crate::check::advice::USER;
 
 /// The topic of which `--topic` is asked.
 pub const TOPIC: &str = "door/front";

@@ -1,7 +1,7 @@
 //! Tests which rule or bridge `check` advises to remove against a loop or a duplicate, and what it
 //! says that this costs.
 
-use crate::advice::{of_edge_and_hub, of_three};
+use crate::check::advice::{of_edge_and_hub, of_three};
 use crate::common::answer::{OPEN, answer, assert_says};
 
 /// Such a bridge gets back what it sends, so it cannot take over the other direction.

@@ -187,7 +187,7 @@ fn mosquitto_reads_the_same_lines() {
         "a\tb",
     ];
     const ABOVE: &str = "listener 1999 127.0.0.1\nconnection c\naddress 127.0.0.1:1998\ntopic t\n";
-    let options = include_str!("../fixtures/golden/options.txt").lines();
+    let options = include_str!("../../fixtures/golden/options.txt").lines();
     // With these, mosquitto looks up hosts and folders, or counts its memory.
     let options = options.filter(|option| {
         !["bind_address", "include_dir", "http_dir", "memory_limit"].contains(option)

@@ -7,7 +7,7 @@ use std::process::Command;
 use twinboard::mqtt::QoS;
 
 use super::{assert_crosses, connect, mosquittos};
-use crate::advice::USER;
+use crate::check::advice::USER;
 use crate::common::answer::{answer, answer_in, assert_says, folder, shown};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};

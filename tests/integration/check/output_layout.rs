@@ -1,7 +1,7 @@
 //! The shape of the answers of `check`, `sim` and `run`: the worst first, the table of losses, what was assumed, and a
 //! last line that is true by itself.
 
-use crate::advice::USER;
+use crate::check::advice::USER;
 use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Deserialize;
 use twinboard::random::Random;
 
+use crate::check::following_advice::reader::{self, Files, option};
 use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
-use crate::following::reader::{self, Files, option};
 
 /// The user `u` with the password `p`.
 pub const USER: &str = "u:$7$101$651vDr/beFTWbwZD$fcOiyt/v/VKTXnpcqEapFcNbpuib+DJOBeM+fo62UMKmymkdLtoNFJpQ93ui73rSpCQEjThsAViiOa2V0p/p8A==\n";

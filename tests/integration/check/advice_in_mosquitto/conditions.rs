@@ -5,7 +5,7 @@ use twinboard::mqtt::QoS;
 
 use super::settings::pair;
 use super::{assert_backlog_arrives, assert_crosses, connect, mosquittos};
-use crate::advice::USER;
+use crate::check::advice::USER;
 use crate::common::answer::{answer, assert_says, compose, folder, shown};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};

@@ -204,7 +204,7 @@ fn copies_end_where_docker_puts_them() {
             ("compose.yml", BUILT),
             ("Dockerfile", &dockerfile),
             ("etc/mosquitto.conf", conf),
-            ("keys/users", crate::advice::USER),
+            ("keys/users", crate::check::advice::USER),
             ("other/mosquitto.conf.example", OPEN),
         ];
         let expected = ["(password)", "as mosquitto 2.0.21", "no mistake"];

@@ -14,11 +14,11 @@ use serde::Deserialize;
 use twinboard::mqtt::QoS;
 use twinboard::mqtt::packet::ProtocolLevel;
 
-use crate::advice::USER;
+use crate::check::advice::USER;
+use crate::check::following_advice::reader::{self, Files};
 use crate::common::answer::{answer_in, folder, shown};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
-use crate::following::reader::{self, Files};
 
 /// Each program with its version.
 fn mosquittos() -> [(String, &'static str); 3] {
@@ -153,7 +153,7 @@ fn unknown_options(program: &str) -> BTreeSet<&'static str> {
         String::from_utf8_lossy(&output.expect("mosquitto runs").stderr)
             .contains(&format!("Unknown configuration variable \"{option}\""))
     };
-    include_str!("../fixtures/golden/options.txt").lines().filter(is_unknown).collect()
+    include_str!("../../../fixtures/golden/options.txt").lines().filter(is_unknown).collect()
 }
 
 fn write_certificate(folder: &Path) {

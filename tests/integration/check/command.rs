@@ -9,7 +9,7 @@ use crate::common::answer::shown;
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 /// The expected output for `tests/fixtures/triangle`.
-const TRIANGLE: &str = include_str!("../fixtures/triangle/expected.txt");
+const TRIANGLE: &str = include_str!("../../fixtures/triangle/expected.txt");
 
 fn twinboard(arguments: &[&str]) -> Output {
     let mut command = Command::new(TWINBOARD);
