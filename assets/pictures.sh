@@ -58,7 +58,7 @@ picture assets/pictures/simulated-time.png
 kill "${processes[-1]}"
 sleep 1
 
-# The other systems, so many seconds after "Play demo".
+# The other systems, this many seconds after "Play demo".
 for shot in redundant-tree:22 cluster:16 gateway:14 primary-backup:31; do
     start "$program" "${shot%:*}" --data "$work/systems"
     sleep 4

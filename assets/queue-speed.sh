@@ -13,7 +13,7 @@ step() {
     printf '[[step]]\n%s\n' "$@"
 }
 
-# The dual board gets so many clicks while its bridge is cut.
+# The dual board gets this many clicks while its bridge is cut.
 clicks() {
     cp "$examples"/dual-board/*.conf "$work/lab"
     sed '/^\[\[step\]\]/,$d' "$examples/dual-board/scenario.toml"
@@ -22,7 +22,7 @@ clicks() {
     step 'mend = "bridge_to_broker1"' 'wait = 30'
 }
 
-# So many subscribers are cut, 100 messages are queued for each, and all are mended.
+# This many subscribers are cut, 100 messages are queued for each, and all are mended.
 subscribers() {
     printf '%s\n' 'listener 1883 127.0.0.1' 'allow_anonymous true' >"$work/lab/hall.conf"
     printf '%s\n' 'title = "Queues"' '[[board]]' 'name = "hall"' 'conf = "hall.conf"'

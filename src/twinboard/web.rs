@@ -70,7 +70,7 @@ const BROWSER: Browser = Browser {
         spawn_local(async move {
             let mut files = Files::new();
             for file in dropped {
-                // Other files, such as pictures, are no texts.
+                // Other files, such as pictures, are not texts.
                 if let Ok(Ok(text)) =
                     file.bytes_async().await.map(|bytes| text_file::read_from(&*bytes))
                 {

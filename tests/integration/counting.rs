@@ -312,7 +312,7 @@ fn an_expected_loss_passes_and_an_unexpected_loss_fails() {
     assert_eq!(report["expectations"][0]["kept"], true, "{report:#}");
 }
 
-/// QoS 0 allows the loss, so it is no breach. But it must not look as if nothing was lost.
+/// QoS 0 allows the loss, so it is not a breach. But it must not look as if nothing was lost.
 #[test]
 fn the_verdict_counts_what_qos_0_lost_while_the_bridge_was_away() {
     let system = Arc::new(system_with(0, true));

@@ -201,7 +201,7 @@ fn a_bridge_can_trust_the_authorities_of_the_system() {
 fn the_check_of_a_password_does_not_delay_other_clients() {
     let folder = tempfile::tempdir().expect("a folder");
     let users = folder.path().join("users");
-    // With so many iterations, the check does not end during this test.
+    // With this many iterations, the check does not end during this test.
     std::fs::write(&users, ANN.replace("101", "2000000000")).expect("a file");
     let daemon = Daemon::start(folder.path(), &format!("password_file {}", users.display()));
     let address = daemon.address();

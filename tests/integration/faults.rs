@@ -25,7 +25,7 @@ use twinboard::world::{RunningWorld, Snapshot};
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(20);
-/// When no packet has come for so long, the clients are idle. No test fails if a packet comes later.
+/// When no packet has come for this long, the clients are idle. No test fails if a packet comes later.
 const QUIET: Duration = Duration::from_millis(25);
 /// How long a client waits for a packet before the other client's turn.
 const POLL_TIME: Duration = Duration::from_millis(1);

@@ -40,7 +40,7 @@ fn a_message_that_rumqttd_loses_is_reported() {
     let breach = &outcome["verdict"]["breaches"][0];
     assert_eq!(breach["kind"], "lost");
     assert!(breach["ladder"]["rows"].as_array().expect("rows").len() > 3, "{breach:#}");
-    // rumqttd has no bridges: that is reported, and is no failure.
+    // rumqttd has no bridges: that is reported, and is not a failure.
     let outcome = &outcomes("a burst of 100 over a bridge", "rumqttd")[0];
     assert_eq!(outcome["outcome"], "cannot");
     assert!(outcome["why"].as_str().expect("words").contains("rumqttd"), "{outcome}");

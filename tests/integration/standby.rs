@@ -32,7 +32,7 @@ fn pair(folder: &std::path::Path, options: &str) -> [Process; 2] {
     [process("first", 0, "standby"), process("second", 1, "standby_of")]
 }
 
-/// Waits until a process has written so many lines with `text` to its log.
+/// Waits until a process has written this many lines with `text` to its log.
 fn wait_for_line(process: &Process, text: &str, count: usize) {
     let until = Instant::now() + TIMEOUT;
     while process.log().matches(text).count() < count {

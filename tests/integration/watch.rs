@@ -12,7 +12,7 @@ use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
 use twinboard::mqtt::packet::ProtocolLevel;
 
-/// A subscriber that is connected for so long after the acknowledgement must have the message.
+/// A subscriber that is connected for this long after the acknowledgement must have the message.
 const DELIVERY_TIME: Duration = Duration::from_secs(2);
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -22,7 +22,7 @@ use crate::system::{one_of, pick};
 
 /// The longest wait for the bridge.
 const TIMEOUT: Duration = Duration::from_mins(2);
-/// After so many turns without a packet at the cable, the bridge has sent all that it has.
+/// After this many turns without a packet at the cable, the bridge has sent all that it has.
 const QUIET_TURNS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(20);
 

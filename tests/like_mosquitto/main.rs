@@ -33,7 +33,7 @@ const AT_ONCE: usize = 40;
 const SYSTEMS: u32 = 60;
 /// How often parts are left out, each time as many as possible.
 const MAX_ROUNDS: usize = 8;
-/// Of so many differences, the smallest system is found.
+/// Of this many differences, the smallest system is found.
 const MAX_REDUCED: usize = 3;
 
 /// The path of Twinboard. `TWINBOARD_PROGRAM` names another build.

@@ -23,7 +23,7 @@ use crate::client::{Client, ClientEvent};
 use crate::process::{Process, free_port};
 use crate::system::{ClientPlan, Step, System};
 
-/// The system is at rest after so many rounds of pings in which no client has received anything.
+/// The system is at rest after this many rounds of pings in which no client has received anything.
 /// That is enough for a few QoS 2 handshakes in a row on each bridge.
 const QUIET_ROUNDS: usize = 30;
 const PAUSE_BETWEEN_ROUNDS: Duration = Duration::from_millis(5);

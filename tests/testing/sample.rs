@@ -1,9 +1,9 @@
 //! Keeps `cargo test` fast: tests that go through very many cases try only a fixed sample, unless
 //! `TWINBOARD_FULL` is set.
 
-/// `cargo test` tries one of so many cases. It is a prime, so that the sample has all values of short inner loops.
+/// `cargo test` tries one of this many cases. It is a prime, so that the sample has all values of short inner loops.
 const STEP: usize = 13;
-/// `cargo test` tries one of so many random cases.
+/// `cargo test` tries one of this many random cases.
 const RANDOM_STEP: u32 = 6;
 
 /// Whether searches run in full, as in `.ci/run --full`.

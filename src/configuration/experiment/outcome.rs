@@ -55,7 +55,7 @@ pub enum Cause {
 }
 
 impl Outcome {
-    /// Whether a message is lost, or replaced by an older one. A duplicate is no loss.
+    /// Whether a message is lost, or replaced by an older one. A duplicate is not a loss.
     pub fn is_loss(&self) -> bool {
         self.lost > 0
             || self.retained > Some(Retained::Kept)

@@ -75,7 +75,7 @@ impl Way {
 /// The broker has a retained message, and has queued messages for an offline client. It ends right after the last one.
 pub(crate) fn of_broker(settings: &Settings, ending: Ending) -> Outcome {
     let defaults = Limits::default();
-    // The probe is no client of the user's, so it need not meet the conditions for those.
+    // The probe is not a client of the user's, so it need not meet the conditions for those.
     let limits = Limits {
         levels: defaults.levels,
         max_connections: None,

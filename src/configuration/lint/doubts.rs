@@ -1,5 +1,5 @@
 //! Knows which findings depend on something that `check` has not followed, such as a start script or
-//! an unknown compose key. Such a finding is no error, and says when it does not hold.
+//! an unknown compose key. Such a finding is not an error, and says when it does not hold.
 
 use std::collections::BTreeMap;
 

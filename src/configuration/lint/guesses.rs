@@ -13,7 +13,7 @@ use super::system::{Link, Node, System};
 use super::{Finding, Severity};
 use crate::conf::site::Lead;
 
-/// Up to so many guessed addresses are also tried one by one, and a condition names at most so many.
+/// Up to this many guessed addresses are also tried one by one, and a condition names at most this many.
 const MAX_GUESSES: usize = 4;
 
 /// What identifies a finding in two similar systems.

@@ -235,7 +235,7 @@ fn a_refused_qos_does_not_hide_what_a_lower_one_does() {
 
 #[test]
 fn ten_times_as_many_rules_need_ten_times_as_many_hops() {
-    // How often the linter's test messages arrive if the bridge has so many rules, and whether it
+    // How often the linter's test messages arrive if the bridge has this many rules, and whether it
     // has followed them all.
     let hops = |count| {
         let rules: Vec<_> =

@@ -183,7 +183,7 @@ pub struct Balancer {
 pub enum Target {
     /// A broker or balancer of the system.
     Node(NodeName),
-    /// A broker that is no part of the system.
+    /// A broker that is not part of the system.
     Outside(Address),
 }
 

@@ -21,11 +21,11 @@ use super::process::{POLL_INTERVAL, Signal};
 
 /// How long a program may take to end after the stop signal; then it is killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
-/// So many lines may wait for a program that does not read its input.
+/// This many lines may wait for a program that does not read its input.
 const MAX_INPUT_LINES: usize = 256;
-/// So many bytes of output are kept.
+/// This many bytes of output are kept.
 const MAX_OUTPUT: usize = 32 * 1024;
-/// At most so many bytes of output are read in each [`READ_INTERVAL`]. A program that prints more
+/// At most this many bytes of output are read in each [`READ_INTERVAL`]. A program that prints more
 /// has to wait.
 const READ_BYTES: usize = 16 * 1024;
 const READ_INTERVAL: Duration = Duration::from_millis(10);
@@ -124,7 +124,7 @@ impl OwnProgram {
         #[cfg(not(unix))]
         let mut command = super::die_with_parent::command(own_executable, &program, &[]);
         let (from_program, to_lab) = io::pipe()?;
-        // Python would hold its output back, because that is no terminal, and use the code page of
+        // Python would hold its output back, because that is not a terminal, and use the code page of
         // Windows.
         let defaults =
             [("PYTHONUNBUFFERED", "1"), ("PYTHONIOENCODING", "utf-8"), ("NO_COLOR", "1")];

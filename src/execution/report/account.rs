@@ -5,7 +5,7 @@ use twinboard_messaging::text::{counted, visible};
 
 use crate::verdict::account::{Account, Outcome, SubscriberAccount, SubscriberName};
 
-/// A text has at most so many lines for each outcome. JSON has all.
+/// A text has at most this many lines for each outcome. JSON has all.
 const MAX_LINES: usize = 20;
 
 /// Each line has a short word for its outcome, and a sentence.

@@ -1,7 +1,8 @@
 //! Finds out which states a [`Restart`] loses without each [`Support`], by comparing simulated runs.
 //! If no single support matters, it searches for the fewest that matter together.
 //!
-//! A default counts as a loss even if it equals the old state, because that is only luck.
+//! A sensor that falls back to its default counts as lost, even if the value is the same, because
+//! that is only luck.
 
 use std::sync::Arc;
 

@@ -135,7 +135,7 @@ pub struct SystemFacts {
     /// The brokers that are rumqttd, whose losses have known causes.
     #[serde(default)]
     pub rumqttd: BTreeSet<HostName>,
-    /// Those of them that have Twinboard's journal.
+    /// The rumqttd hosts that have Twinboard's journal.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub with_journal: BTreeSet<HostName>,
     /// The brokers that run outside the lab, and have clients that it does not see.

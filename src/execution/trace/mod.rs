@@ -45,7 +45,7 @@ use std::time::Duration;
 /// The number of entries that are kept for lists.
 pub(crate) const MAX_NOTABLE: usize = 2_000;
 
-/// Numbers the entries of a world and keeps the last ones that are no details. An [`EntryHandler`]
+/// Numbers the entries of a world and keeps the last ones that are not details. An [`EntryHandler`]
 /// gets all entries.
 #[derive(Debug, Clone, Default)]
 pub struct Trace {
@@ -77,7 +77,7 @@ impl Trace {
         self.number
     }
 
-    /// The last entries that are no details, oldest first.
+    /// The last entries that are not details, oldest first.
     pub fn notable_entries(&self) -> VecDeque<Arc<Entry>> {
         self.notable.clone()
     }

@@ -15,7 +15,7 @@ const LATEST: Duration = Duration::from_hours(500 * 365 * 24);
 
 #[derive(Debug, Clone, Default)]
 pub struct WallClock {
-    /// After each of these times, the time of day is so many milliseconds ahead. The oldest is first.
+    /// After each of these times, the time of day is this many milliseconds ahead. The oldest is first.
     jumps: Arc<Vec<(Duration, i64)>>,
 }
 

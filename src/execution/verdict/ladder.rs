@@ -44,7 +44,7 @@ pub enum RowContent {
         /// What the cable did to it; empty if it did nothing.
         remark: String,
     },
-    /// An event that is no packet.
+    /// An event that is not a packet.
     Line {
         /// The index of its column; none if it concerns the whole system.
         at: Option<usize>,

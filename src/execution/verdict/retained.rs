@@ -198,7 +198,7 @@ impl Kept {
     }
 }
 
-/// Why a difference is no breach; none if it is one.
+/// Why a difference is not a breach; none if it is one.
 fn harmless_reason(
     ledger: &Ledger,
     messages: &ByTopic<'_>,

@@ -10,7 +10,7 @@ use twinboard_messaging::program::{self, Origin};
 use super::snapshot::Snapshot;
 use crate::trace::{Entry, Event};
 
-/// So many of the newest entries are searched for a message.
+/// This many of the newest entries are searched for a message.
 const MAX_SEARCHED: usize = 2_000;
 
 impl Snapshot {

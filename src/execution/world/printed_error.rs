@@ -10,9 +10,9 @@ use twinboard_messaging::text::{brief, shortened};
 
 /// The message of an error is shortened to this many characters.
 const MAX_CHARS: usize = 300;
-/// The last error is looked for in so many last lines. A stack trace of Java or Go can be long.
+/// The last error is looked for in this many last lines. A stack trace of Java or Go can be long.
 const MAX_LINES: usize = 100;
-/// The message before a stack trace may have so many lines.
+/// The message before a stack trace may have this many lines.
 const MAX_MESSAGE_LINES: usize = 5;
 /// A line with one of these words names an error.
 const ERROR_WORDS: [&str; 4] = ["error", "exception", "panic", "fatal"];
@@ -256,7 +256,7 @@ fn python_place(frame: &str) -> Option<String> {
     Some(brief(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?)))
 }
 
-/// `lamp.js:31` for `at run (/app/lamp.js:31:7)`, and the like. A time of day is no place.
+/// `lamp.js:31` for `at run (/app/lamp.js:31:7)`, and the like. A time of day is not a place.
 fn place_in(frame: &str) -> Option<String> {
     let last = frame.rsplit(['/', '(']).next()?;
     let (before, after) = last.split_once(':')?;

@@ -11,7 +11,7 @@ use twinboard_messaging::mqtt::Message;
 
 use crate::verdict::ledger::SessionKey;
 
-/// So many requests may wait for a world.
+/// This many requests may wait for a world.
 pub const MAX_WAITING_REQUESTS: usize = 256;
 
 /// A request to a world. Its `Debug` leaves out the passwords of steps and of HTTP calls.

@@ -202,7 +202,7 @@ pub(super) fn topics(system: &System, hosts: &[HostInfo]) -> BTreeMap<HostName, 
     tables
 }
 
-/// So many of the packets that wait in one direction of a connection are in a snapshot.
+/// This many of the packets that wait in one direction of a connection are in a snapshot.
 const MAX_HELD: usize = 64;
 
 /// The views of the cables, and the first packets that wait in each connection and direction.

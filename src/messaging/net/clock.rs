@@ -47,7 +47,7 @@ pub struct JumpDetector {
 }
 
 impl JumpDetector {
-    /// A smaller difference is no jump.
+    /// A smaller difference is not a jump.
     const TOLERANCE: Duration = Duration::from_millis(500);
 
     pub fn new(clock: Clock) -> Self {

@@ -35,7 +35,7 @@ pub static COMMAND: Kind = Kind {
     read,
 };
 
-/// For so long after a click, a message with another value is one that was on its way before the click.
+/// For this long after a click, a message with another value is one that was on its way before the click.
 #[cfg(any(feature = "live", test))]
 const CLICK_TIME: Duration = Duration::from_secs(2);
 /// The most topics that [`Mirror::published_topics`] remembers.

@@ -390,7 +390,7 @@ fn invalid_messages_change_nothing_and_are_shown() {
         bench.return_fence();
         let states = bench.sensor_states();
         let updated = bench.state().updated;
-        // The deletion of a retained message is no mistake.
+        // The deletion of a retained message is not a mistake.
         bench.receive(ALL_TOPIC, "");
         // The topic, the payload, and a part of the reason that the program shows.
         let invalid = [

@@ -83,7 +83,7 @@ Examples:
 
 The log goes to standard error; RUST_LOG=twinboard=debug shows more.";
 
-/// So many commands come first in the help, because most people need no others.
+/// This many commands come first in the help, because most people need no others.
 const COMMON_COMMANDS: usize = 5;
 
 /// With this environment variable, an error at the start also appears in a window, because a user

@@ -18,7 +18,7 @@ use super::client::{Client, ClientEvent};
 const TIMEOUT: Duration = Duration::from_secs(40);
 /// The largest number of unfinished messages of a publisher.
 const WINDOW: usize = 8;
-/// A publisher pauses when so many of its messages have not arrived: this limits the queues.
+/// A publisher pauses when this many of its messages have not arrived: this limits the queues.
 const MAX_AHEAD: usize = 400;
 /// How long a client waits for a packet before it checks the ledger.
 const POLL_TIME: Duration = Duration::from_millis(20);

@@ -30,7 +30,7 @@ fn counts() -> (usize, usize) {
     (count("/proc/self/fd"), count("/proc/self/task"))
 }
 
-/// Waits until at most so many files and threads are left: some end a moment later.
+/// Waits until at most this many files and threads are left: some end a moment later.
 fn wait_until_at_most(most: (usize, usize), when: &str) {
     let until = Instant::now() + Duration::from_secs(20);
     loop {

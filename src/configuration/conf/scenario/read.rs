@@ -25,9 +25,9 @@ use crate::conf::mosquitto::parse_address;
 use crate::conf::nearest::nearest;
 use crate::conf::toml_error;
 
-/// The most boards of a scenario: a simulation of so many still ends.
+/// The most boards of a scenario: a simulation of this many still ends.
 const MAX_BOARDS: usize = 5_000;
-/// Only so many mistakes get a similar name as help, because each search compares all names.
+/// Only this many mistakes get a similar name as help, because each search compares all names.
 pub(crate) const MAX_SUGGESTIONS: usize = 100;
 /// The most names in a help.
 const MAX_LISTED: usize = 30;

@@ -146,7 +146,7 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     }
 }
 
-/// The distinct options in the first lines that mosquitto does not have, and that are no misspellings.
+/// The distinct options in the first lines that mosquitto does not have, and that are not misspellings.
 fn foreign_options(text: &str) -> BTreeSet<&str> {
     let names = parse_lines(text).take(200).filter_map(|line| line.text.split_whitespace().next());
     let is_name = |name: &&str| {

@@ -51,7 +51,7 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::read::suggestion;
 use crate::conf::site::{Lead, Source};
 
-/// A list in a message has at most so many parts.
+/// A list in a message has at most this many parts.
 const MAX_LISTED: usize = 6;
 
 #[derive(Debug, Clone, Default)]

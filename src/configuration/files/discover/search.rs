@@ -24,7 +24,7 @@ use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::site::{Container, Effect, Image, Mount, Published, Source, Unfollowed};
 use crate::conf::{cluster_toml, text_file};
 
-/// In so many folders above the opened one, compose files are looked for.
+/// In this many folders above the opened one, compose files are looked for.
 const LEVELS_UP: usize = 3;
 const INCLUDED: &str = "conf.d";
 /// The config files that come with mosquitto's images consist of these lines. [mosquitto 2.1.2,

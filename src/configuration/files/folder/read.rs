@@ -28,7 +28,7 @@ use crate::files::localize::{Localized, with_scenario};
 /// The path of a draft's folder ends with this text, followed by the date and the time.
 pub const DRAFT: &str = "unsaved/system";
 
-/// The day and the time in the name of a draft's folder; none if it is no draft.
+/// The day and the time in the name of a draft's folder; none if it is not a draft.
 pub fn draft_time(path: &Path) -> Option<String> {
     if !parent(path).ends_with(parent(DRAFT.as_ref())) {
         return None;

@@ -23,13 +23,13 @@ use crate::conf::scenario::{Condition, Counts, StepAction};
 use crate::files::discover::names::plain_letters;
 
 const MAX_PROBES: usize = 12;
-/// So many rules of an access list are looked at for a topic.
+/// This many rules of an access list are looked at for a topic.
 const MAX_RULES: usize = 64;
 /// How many numbers each counter publishes.
 const NUMBERS: u64 = 5;
 /// How long a tally may take until it has subscribed.
 const SUBSCRIBE_TIME: Duration = Duration::from_secs(30);
-/// The password of all test clients. It is no secret: only the copies of the config files accept
+/// The password of all test clients. It is not a secret: only the copies of the config files accept
 /// it, and they listen only on this machine.
 const PASSWORD: &str = "lab";
 

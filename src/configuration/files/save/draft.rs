@@ -77,7 +77,7 @@ impl OriginFile {
 
 impl Draft {
     /// # Errors
-    /// In words, if the folder is no readable draft.
+    /// In words, if the folder is not a readable draft.
     pub fn read(path: &Path) -> Result<Self, String> {
         let folder = Folder::read(path).map_err(|error| error.to_string())?;
         Self::of(&folder).ok_or_else(|| format!("{} has no unsaved work", path.display()))

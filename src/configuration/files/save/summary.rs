@@ -14,7 +14,7 @@ use crate::conf::mosquitto::replace_secrets;
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 
-/// So many edits are named, and so many characters of a line.
+/// This many edits are named, and this many characters of a line.
 const MAX_EDITS: usize = 2;
 const MAX_LINE: usize = 48;
 
@@ -79,7 +79,7 @@ fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
     [added, edits].concat()
 }
 
-/// A preset as the kind `sensors`, because writing out its defaults is no edit of the user.
+/// A preset as the kind `sensors`, because writing out its defaults is not an edit of the user.
 fn with_defaults(part: &Table) -> Table {
     let kind = part.get("kind").and_then(Value::as_str).unwrap_or_default();
     let mut keys = preset::defaults(kind, None);
@@ -91,7 +91,7 @@ fn with_defaults(part: &Table) -> Table {
 }
 
 /// The tables of a list by their key `name`, each with the name that the user knows. A display's
-/// copy of a sensor follows that sensor, and is no part of its own.
+/// copy of a sensor follows that sensor, and is not part of its own.
 fn parts<'a>(table: &'a Table, list: &str) -> BTreeMap<String, (String, &'a Table)> {
     let all = table.get(list).and_then(Value::as_array).into_iter().flatten();
     let mut parts = BTreeMap::new();

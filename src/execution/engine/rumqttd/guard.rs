@@ -1,5 +1,5 @@
-//! Keeps from rumqttd what is known to crash it. A packet that would do so closes its own
-//! connection, and the log says why.
+//! Rejects the packets that would crash rumqttd. Such a packet closes its own connection,
+//! and the log says why.
 //!
 //! rumqttd also panics at a CONNECT if it could not write the CONNACK of the last connection with
 //! that client id, because it cleans up only after later errors [rumqttd 0.20, `server/broker.rs`].

@@ -133,7 +133,7 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     /// Plays these steps until all are done, a condition is not met in time, or the run must end. A
     /// message that goes round in a loop ends them, too, if the scenario has no loop protection
     /// (`fuse`). Calls `on_step` after each step with its index, the time, and the reason if it
-    /// failed. A command that the world refuses is no failure here.
+    /// failed. A command that the world refuses is not a failure here.
     ///
     /// # Errors
     /// When the script cannot continue.

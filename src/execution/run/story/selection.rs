@@ -18,7 +18,7 @@ use crate::world::Snapshot;
 
 /// Less important scenes are left out until there are no more than these.
 const USUAL_SCENES: usize = 10;
-/// Equal scenes are played at most so often.
+/// Equal scenes are played at most this often.
 const MAX_REPEATS: usize = 2;
 const MAX_RESULTS: usize = 3;
 
@@ -270,7 +270,7 @@ fn final_stops(played: &[Scene], last_delivery: Option<Duration>) -> Vec<&Scene>
         .find(|index| played[*index].caption.tone == Tone::Lost && is_final(*index))
         .map(|index| &played[index]);
     // An unwanted message counts if it comes after the last delivery, or stops at the very bridge
-    // or program that misses it. That some client has other subscriptions is no result.
+    // or program that misses it. That some client has other subscriptions is not a result.
     let is_result = |scene: &Scene| {
         Some(scene.at) > last_delivery
             || scene.caption.stop == Some(Stop::Missed(scene.caption.place.id().to_owned()))

@@ -34,7 +34,7 @@ use crate::world::reading::truth;
 use crate::world::sim::World;
 use crate::world::snapshot::{BridgeState, RunState};
 
-/// A system is at rest when no packet has passed for so long.
+/// A system is at rest when no packet has passed for this long.
 const QUIET: Duration = Duration::from_millis(700);
 
 /// Whether all programs that can connect have done so, and the bridge is connected exactly if it

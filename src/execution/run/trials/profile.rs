@@ -127,7 +127,7 @@ impl Profile {
         )
     }
 
-    /// The slowest libraries need so long to notice a silent link: paho C takes two and a half
+    /// The slowest libraries need this long to notice a silent link: paho C takes two and a half
     /// keep-alives.
     pub(super) fn time_to_notice(&self) -> Duration {
         self.keep_alive() * 5 / 2

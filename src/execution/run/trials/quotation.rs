@@ -5,10 +5,10 @@ use serde_json::{Map, Value};
 use twinboard_messaging::text::{counted, shortened};
 
 const MAX_CHARS: usize = 80;
-/// Of two long texts, so many characters are shown before the first difference.
+/// Of two long texts, this many characters are shown before the first difference.
 const CONTEXT: usize = 15;
 
-/// A payload in backticks and in one line, or its size if it is no text.
+/// A payload in backticks and in one line, or its size if it is not text.
 pub(super) fn quoted(payload: &[u8]) -> String {
     match one_line(payload) {
         _ if payload.is_empty() => "an empty payload".to_owned(),

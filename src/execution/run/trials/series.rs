@@ -109,9 +109,9 @@ impl Rhythm {
     /// The rhythm of a series in the `calm` times. None if its messages are irregular, or have
     /// ended by themselves.
     pub(super) fn of(series: &Series, calm: &[Range<Duration>]) -> Option<Self> {
-        /// So many gaps show a rhythm even if they are uneven.
+        /// This many gaps show a rhythm even if they are uneven.
         const MANY: usize = 10;
-        /// A busy machine may delay a beat by so much.
+        /// A busy machine may delay a beat by this much.
         const DELAY: Duration = Duration::from_secs(3);
 
         // For each beat, the time since the previous one, and the number of its messages.

@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use twinboard_messaging::mqtt::{Filter, Topic};
 
-/// At most so many topics get the payloads.
+/// At most this many topics get the payloads.
 pub(super) const MAX_TARGETS: usize = 200;
-/// At most so many topics are derived from the client's own ones for one filter.
+/// At most this many topics are derived from the client's own ones for one filter.
 const MAX_SUGGESTIONS: usize = 5;
 /// This name stands for one that the client does not know, which it must survive, too.
 const UNKNOWN_NAME: &str = "test";
@@ -33,7 +33,7 @@ pub(super) struct Clues {
 #[derive(Default)]
 pub(super) struct Targets {
     pub topics: Vec<Topic>,
-    /// Those of them that the client is not known to expect.
+    /// The topics that the client is not known to expect.
     pub invented: BTreeSet<Topic>,
     /// The filters with a wildcard that match no known command topic.
     pub guessed: Vec<Filter>,

@@ -138,7 +138,7 @@ pub enum Doubt {
 pub enum Miss {
     /// There was no connection, and the session is clean.
     CleanSession,
-    /// A client with a clean session and QoS 0 had left with DISCONNECT. That is no failure.
+    /// A client with a clean session and QoS 0 had left with DISCONNECT. That is not a failure.
     Left,
     /// There was no connection, and the message has QoS 0 on this hop.
     Qos0Offline,

@@ -100,7 +100,7 @@ impl Exception {
         self.cause.reason.outcome()
     }
 
-    /// Whether the subscriber has missed them by leaving properly. That is listed, but is no warning.
+    /// Whether the subscriber has missed them by leaving properly. That is listed, but is not a warning.
     pub fn is_voluntary(&self) -> bool {
         self.cause.reason == Reason::Miss(Miss::Left)
     }

@@ -291,7 +291,7 @@ fn changes<'a>(old: &'a State, new: &'a State) -> impl Iterator<Item = Change<'a
         .map(|(key, value)| Change { key, value })
 }
 
-/// Reads the values in a payload. Returns `None` if it is no state. Times are left out, because
+/// Reads the values in a payload. Returns `None` if it is not a state. Times are left out, because
 /// they differ in each message.
 fn parse_state(topic: &Topic, payload: &[u8]) -> Option<State> {
     let text = std::str::from_utf8(payload).ok()?;

@@ -26,7 +26,7 @@ use crate::verdict::tracker::SessionKey;
 
 /// At most this many retained messages are followed at one broker.
 const MAX_RETAINED: usize = 100_000;
-/// A longer payload is no state and no command, and is not kept; in bytes.
+/// A longer payload is neither a state nor a command, and is not kept; in bytes.
 pub(super) const MAX_PAYLOAD: usize = 4_096;
 /// At most this many commands are remembered for one client.
 const MAX_COMMANDS: usize = 100;

@@ -43,7 +43,7 @@ pub(super) struct Subscribing {
     owed: BTreeMap<Topic, u64>,
     /// The last message that it has received on a topic which several of its filters match.
     last: Option<Arrival>,
-    /// Whether what it misses until its next connection is no mistake of its own.
+    /// Whether what it misses until its next connection is not a mistake of its own.
     pub is_absence_excused: bool,
 }
 

@@ -385,7 +385,7 @@ impl Receiver {
         }
     }
 
-    /// The name of its cable; none for a client that is no program of the system.
+    /// The name of its cable; none for a client that is not a program of the system.
     pub fn cable(&self) -> Option<&str> {
         match self {
             Self::Broker { cable, .. } | Self::Bridge { cable, .. } => Some(cable.as_str()),

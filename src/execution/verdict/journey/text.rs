@@ -216,7 +216,7 @@ fn conf_file<'a>(system: &'a System, broker: &Endpoint) -> &'a str {
         .unwrap_or("its config file")
 }
 
-/// The name of a client for the user. A client that is no part of the system has its id in quotes.
+/// The name of a client for the user. A client that is not part of the system has its id in quotes.
 fn client(system: &System, id: &ClientId) -> String {
     let name = names::client(system, id.as_str());
     if name == id.as_str() { format!("\"{id}\"") } else { name }
@@ -398,7 +398,7 @@ pub(crate) fn retains(journey: &Journey, visit: &Visit) -> Option<&'static str> 
     Some(if journey.payload.is_empty() { "deletes its retained message" } else { "retains it" })
 }
 
-/// "the broker publishes the will message of Anna"; none if it is no will message.
+/// "the broker publishes the will message of Anna"; none if it is not a will message.
 pub(crate) fn will(journey: &Journey, system: &System) -> Option<Words> {
     let Origin::Will(owner) = &journey.origin else { return None };
     let of = owner.as_ref().map_or("a client".to_owned(), |id| client(system, id));

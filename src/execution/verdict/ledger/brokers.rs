@@ -14,7 +14,7 @@ use super::subscribers::Subscribers;
 use super::{BrokerState, Session, SessionKey};
 use crate::trace::Endpoint;
 
-/// The wills of at most so many clients are remembered.
+/// The wills of at most this many clients are remembered.
 const MAX_WILL_OWNERS: usize = 10_000;
 
 #[derive(Debug, Clone, Default)]

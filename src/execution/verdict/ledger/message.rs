@@ -351,7 +351,7 @@ impl Messages {
         self.resting_deliveries
     }
 
-    /// Lets a message rest, which has so many unfulfilled deliveries.
+    /// Lets a message rest, which has this many unfulfilled deliveries.
     pub(super) fn rest(&mut self, key: MessageKey, deliveries: usize) {
         if self.awake.remove(&key) {
             self.resting.insert(key, deliveries);

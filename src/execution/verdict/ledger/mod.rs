@@ -426,7 +426,7 @@ impl Ledger {
         self.messages.unfulfilled()
     }
 
-    /// Those of them that do not rest in the queues of offline sessions.
+    /// The unfulfilled messages that do not rest in the queues of offline sessions.
     pub(super) fn awake(&self) -> impl Iterator<Item = &Message> {
         self.messages.awake()
     }

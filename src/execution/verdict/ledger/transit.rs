@@ -20,7 +20,7 @@ use crate::verdict::tracker::TrackedConnection;
 /// From this delay on, a connection always counts as held up. A run that ends with different states
 /// waits for a shorter delay to pass.
 const LONG_DELAY: Duration = Duration::from_secs(1);
-/// A PUBLISH has at most about so many bytes besides its topic and its payload.
+/// A PUBLISH has at most about this many bytes besides its topic and its payload.
 const HEADER_BYTES: usize = 64;
 
 /// Answers what may still be on its way, at the present time of a ledger.

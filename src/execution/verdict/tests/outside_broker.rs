@@ -216,7 +216,7 @@ fn lost_messages_are_found_among_many() {
     for first in (1..2_000).step_by(20) {
         let numbers = first..first + 20;
         numbers.clone().for_each(|number| trace.publish(publisher, number, &number.to_string()));
-        // So many are in flight that the window may be full.
+        // This many are in flight that the window may be full.
         let sent = numbers.filter(|number| number % 5 > 0);
         sent.clone().for_each(|number| {
             trace.broker_sends(subscriber, &qos2_publish(number, &number.to_string()));

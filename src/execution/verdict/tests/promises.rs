@@ -275,7 +275,7 @@ fn a_will_that_equals_an_earlier_message_is_no_duplicate() {
     trace.deliver(subscriber, 1, "gone");
     trace.cut(publisher);
     trace.deliver(subscriber, 2, "gone");
-    // A copy with another QoS is no duplicate either.
+    // A copy with another QoS is not a duplicate either.
     let publisher = trace.resumed_client("pub");
     trace.publish(publisher, 2, "away");
     trace.deliver(subscriber, 3, "away");
@@ -356,7 +356,7 @@ fn a_forgotten_session_is_a_breach_and_its_messages_are_lost() {
             .ends_with("has lost the persistent session of `sub`; 1 message was queued for it"),
         "{description}"
     );
-    // A client that asks for a clean session gets one. This is no breach.
+    // A client that asks for a clean session gets one. This is not a breach.
     let mut trace = TestTrace::new();
     let subscriber = trace.clean_subscriber("clean-sub", "t");
     trace.cut(subscriber);

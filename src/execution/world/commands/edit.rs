@@ -1,7 +1,7 @@
 //! Replaces the system of a running world after an edit, and restarts the changed nodes.
 //!
-//! An edit is no failure. A program keeps the states of its sensors, the messages that are under way
-//! arrive first, and no sensor changes by itself meanwhile.
+//! An edit does not count as a failure. A program keeps the states of its sensors, the messages that
+//! are under way arrive first, and no sensor changes by itself meanwhile.
 //!
 //! A broker whose persistence is switched gets an empty disk, because an old state must not come
 //! back later. Its bridges then subscribe again, and could miss a change or bring an old retained

@@ -21,7 +21,7 @@ use twinboard_messaging::program::console::Line;
 use super::backend::WorldBackend;
 use super::snapshot::RunState;
 
-/// So many clients of the console can run at once.
+/// This many clients of the console can run at once.
 const MAX_RUNNING: usize = 10;
 
 /// Runs a line. The error, which is also in the transcript, says why there is no client.

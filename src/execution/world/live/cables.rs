@@ -29,7 +29,7 @@ use crate::engine::free_ports;
 use crate::trace::{CableEnds, Endpoint};
 use crate::world::live::reports::{ReportSender, WorldReport};
 
-/// The method and the path of a request are shortened to so many characters.
+/// The method and the path of a request are shortened to this many characters.
 const MAX_REQUEST_LINE: usize = 60;
 
 /// The faults of a cable, with the names that the trace has for it and for its ends.

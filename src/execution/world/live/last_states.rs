@@ -15,7 +15,7 @@ use crate::compat;
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{LastState, LastStates, engine_of};
 
-/// The file ends with so many spaces for each sensor, so that it has room when the disk is full.
+/// The file ends with this many spaces for each sensor, so that it has room when the disk is full.
 const RESERVE_PER_SENSOR: usize = 256;
 
 pub(super) struct LastStatesFile {

@@ -84,7 +84,7 @@ use crate::world::snapshot_sender::SnapshotSender;
 /// The time between two snapshots: windows paint again for each.
 const SNAPSHOT_EVERY: Duration = Duration::from_millis(30);
 
-/// The first snapshot after a command waits so long, so that it has the reaction of a program.
+/// The first snapshot after a command waits this long, so that it has the reaction of a program.
 /// Otherwise the windows would paint a frame without news before they show a click.
 const REACTION_TIME: Duration = Duration::from_millis(5);
 
@@ -97,7 +97,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(1);
 /// says nothing.
 const CHECK_ENDS_EVERY: Duration = Duration::from_millis(200);
 
-/// So many reports are recorded before commands and snapshots have their turn.
+/// This many reports are recorded before commands and snapshots have their turn.
 const MAX_REPORT_BATCH: usize = 5_000;
 
 /// How a live world runs.

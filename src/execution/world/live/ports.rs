@@ -11,7 +11,7 @@ use twinboard_messaging::net;
 
 use crate::engine::free_ports;
 
-/// Instead of a port that is in use, the one that is so much higher is tried first: 11883 for 1883.
+/// Instead of a port that is in use, the one that is this much higher is tried first: 11883 for 1883.
 /// So clients find the broker at the same port after each start.
 const SPARE_PORT_OFFSET: u16 = 10_000;
 

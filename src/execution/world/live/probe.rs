@@ -17,7 +17,7 @@ use twinboard_messaging::net::RetainedQuery;
 pub(crate) const AT_ONCE: usize = 64;
 /// The limit for the whole query.
 const LIMIT: Duration = Duration::from_secs(3);
-/// After so long without a retained message, there are no more.
+/// After this long without a retained message, there are no more.
 const SILENCE: Duration = Duration::from_millis(100);
 
 /// The retained messages of the broker at that address, without `$` topics.

@@ -22,9 +22,9 @@ use twinboard_messaging::program;
 use crate::trace::CableEnds;
 use crate::trace::fact::Fact;
 
-/// So many reports may wait. Further ones are only counted, and the trace says how many were lost.
+/// This many reports may wait. Further ones are only counted, and the trace says how many were lost.
 const MAX_WAITING: usize = 50_000;
-/// So many bytes of packets may wait.
+/// This many bytes of packets may wait.
 const MAX_WAITING_BYTES: usize = 12 << 20;
 /// The time between two signals from one source. Snapshots are made less often.
 const FOLLOW_EVERY: Duration = Duration::from_millis(15);

@@ -16,7 +16,7 @@ use crate::trace::Endpoint;
 use crate::verdict::journey::{Hop, HopState, InMosquitto, Journey, Loss, Receiver, Visit};
 use crate::world::Snapshot;
 
-/// So many of the newest messages show who publishes a topic.
+/// This many of the newest messages show who publishes a topic.
 const RECENT_MESSAGES: usize = 200;
 
 /// Sets `missing_rule` and `in_mosquitto` of the hops that have stopped at a bridge. A rule is

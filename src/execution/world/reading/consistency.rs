@@ -21,7 +21,7 @@ const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
 /// nothing is under way, false acknowledgements, and lost sensor states.
 pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     let mut breaches = Vec::new();
-    // An unknown sensor is no breach: its board may not be part of the scenario.
+    // An unknown sensor is not a breach: its board may not be part of the scenario.
     if is_at_rest(snapshot)
         && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
         && !may_keep_message_back(ledger, snapshot)

@@ -12,7 +12,7 @@ use twinboard_messaging::mqtt::{BridgeRule, Direction, QoS, Topic};
 
 use crate::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
 
-/// Prefixes in a loop of bridges can make topics without end, so a search stops after so many.
+/// Prefixes in a loop of bridges can make topics without end, so a search stops after this many.
 const MAX_SOURCES: usize = 1_000;
 
 /// One direction of a bridge.

@@ -24,7 +24,7 @@ use crate::trace::Event;
 use crate::trace::fact::Fact;
 use crate::world::sim::connections::ConnectionEnd;
 
-/// A clean stop waits for at most so many commits. It needs the one that is being written, and one
+/// A clean stop waits for at most this many commits. It needs the one that is being written, and one
 /// with what the stop itself changes. A standby may get further ones without an end.
 const COMMITS_AT_STOP: usize = 3;
 

@@ -233,7 +233,7 @@ impl World {
         self.sim.add_client(client);
     }
 
-    /// Adds a client with a persistent session that is no program of the system. It dials these
+    /// Adds a client with a persistent session that is not a program of the system. It dials these
     /// boards in turn, through the cable of the first.
     #[doc(hidden)]
     pub fn subscribe_from_outside(

@@ -55,7 +55,7 @@ const TURN_BYTES: usize = 64 * 1024;
 
 /// The most packets of one publisher that are handled before it is the turn of the next.
 const MAX_TURN_PACKETS: usize = 32;
-/// A turn has one packet for every so many other publishers that wait.
+/// A turn has one packet for every this many other publishers that wait.
 const PUBLISHERS_PER_TURN_PACKET: usize = 4;
 /// Approximate size of a packet without its payload.
 const PACKET_BYTES: usize = size_of::<Packet>();

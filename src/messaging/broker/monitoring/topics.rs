@@ -12,7 +12,7 @@ use rpds::RedBlackTreeMapSync;
 
 use crate::mqtt::{ClientId, Message, QoS, Topic};
 
-/// A table with so many topics takes no new ones.
+/// A table with this many topics takes no new ones.
 pub const MAX_TOPICS: usize = 20_000;
 /// How many bytes of a payload are kept.
 pub const MAX_PAYLOAD: usize = 512;

@@ -82,7 +82,7 @@ pub struct Session {
     pub outgoing: Outgoing,
     /// QoS 2 messages from the client that wait for PUBREL. [MQTT-4.3.3-2]
     pub(super) received: BTreeMap<PacketId, ReceivedQos2>,
-    /// Those of them that a broker like mosquitto has not passed on yet.
+    /// The received messages that a broker like mosquitto has not passed on yet.
     pub held: BTreeMap<PacketId, NumberedMessage>,
     /// Number of the current or last connection.
     pub(super) connection_number: u32,

@@ -60,7 +60,7 @@ fn used_packet_id_with_other_content_is_a_new_message() {
 }
 
 /// A client that lost its state may use an unfinished packet id again, by chance with the same
-/// content. This is no repeat: the client would have repeated the old message before any new one.
+/// content. This is not a repeat: the client would have repeated the old message before any new one.
 /// [MQTT-4.4.0-1]
 #[test]
 fn new_message_is_delivered_under_an_unfinished_packet_id() {

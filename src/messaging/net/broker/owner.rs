@@ -97,7 +97,7 @@ pub(super) struct OwnerState {
     stalled: Vec<ConnId>,
     /// The bytes of packets that were received since the last [`Input::Traffic`].
     received_bytes: usize,
-    /// Whether the core had an input since the last round. A question for the status is no input:
+    /// Whether the core had an input since the last round. A question for the status is not an input:
     /// its answer must not cause the next question.
     had_input: bool,
     /// The number of the commit that was submitted and is not reported as committed yet.
@@ -289,7 +289,7 @@ impl Owner {
         }
     }
 
-    /// Lets the core handle its deadlines. If only the `$SYS` statistics are due, this is no change
+    /// Lets the core handle its deadlines. If only the `$SYS` statistics are due, this is not a change
     /// for [`BrokerHandle::changes`](crate::net::BrokerHandle::changes).
     fn handle_time(&mut self) {
         let now = self.clock.now();

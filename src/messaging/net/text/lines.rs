@@ -44,7 +44,7 @@ pub(super) enum BadLine {
 pub(super) struct LineReader {
     buffer: BytesMut,
     max_bytes: usize,
-    /// So many bytes at the start of the buffer have no line end.
+    /// This many bytes at the start of the buffer have no line end.
     searched: usize,
     /// Whether the buffer begins in a line that was too long.
     is_skipping: bool,

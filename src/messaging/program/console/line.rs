@@ -61,7 +61,7 @@ pub struct Subscriber {
     hides_retained: bool,
     pub(super) only_retained: bool,
     pub(super) removes_retained: bool,
-    /// It ends after so many messages.
+    /// It ends after this many messages.
     pub count: Option<u64>,
     pub(super) timeout: Option<Duration>,
 }

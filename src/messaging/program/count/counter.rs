@@ -165,7 +165,7 @@ struct Counter {
     /// The number at which it stops counting at the rate. Requests still count further.
     limit: Option<u64>,
     clean_session: bool,
-    /// On each connection, publish so many of the last numbers again, and not those that are not
+    /// On each connection, publish this many of the last numbers again, and not those that are not
     /// acknowledged. So numbers can be lost.
     resend_last: Option<usize>,
     state: ProgramState,

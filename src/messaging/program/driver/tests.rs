@@ -129,7 +129,7 @@ impl Bench {
         self.accept_with_pubrels(session_present, 0).await
     }
 
-    /// Accepts the next connection, and answers its CONNECT and so many PUBRELs.
+    /// Accepts the next connection, and answers its CONNECT and this many PUBRELs.
     async fn accept_with_pubrels(&mut self, session_present: bool, pubrels: u16) -> Peer {
         let mut peer = self.accept_unanswered().await;
         peer.send(&[CONNACK, 2, u8::from(session_present), 0]).await;

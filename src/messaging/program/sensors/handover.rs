@@ -1,5 +1,5 @@
 //! Lets a program keep the states of its sensors when the user edits it. The edited program is a
-//! new process, but an edit is no failure, and must not look like one.
+//! new process, but an edit is not a failure, and must not look like one.
 
 use std::sync::Arc;
 

@@ -24,7 +24,7 @@ const MAX_QUOTED: usize = 40;
 /// The most keys that a reason lists.
 const MAX_LISTED: usize = 3;
 
-/// Among so many keys of a payload, a reason looks for the one that was meant.
+/// Among this many keys of a payload, a reason looks for the one that was meant.
 const MAX_SEARCHED: usize = 200;
 
 /// What a user writes for a sensor that takes any value.

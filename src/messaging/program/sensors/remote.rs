@@ -78,7 +78,7 @@ impl Remote {
         self.commands.iter().map(|command| (Filter::from(&command.topic), command.qos))
     }
 
-    /// The values that a message sets, or why it is ignored. None if its topic is no command.
+    /// The values that a message sets, or why it is ignored. None if its topic is not a command.
     pub(super) fn command(
         &self,
         topic: &Topic,

@@ -12,7 +12,7 @@ use crate::bench::error::LoadError;
 use crate::bench::frame::ReceivedPublish;
 use crate::bench::results::{Latency, LoadResult, Measurement, nanoseconds};
 
-/// Without a rate, so many messages may be on their way to all subscribers together. With 100
+/// Without a rate, this many messages may be on their way to all subscribers together. With 100
 /// subscribers that is 500 for each. By default, brokers keep 1,000 for each, and drop the rest.
 const MAX_ON_THE_WAY: u64 = 50_000;
 /// How many messages are sent one at a time before the measurement.

@@ -36,7 +36,7 @@ use twinboard_messaging::text::hex;
 use self::owner::{Owner, Record};
 use crate::compat;
 
-/// A data folder has at most so many characters of its system's name, so that the hash fits.
+/// A data folder has at most this many characters of its system's name, so that the hash fits.
 const MAX_NAME: usize = 40;
 /// How long a start waits for its data folder. A killed process holds the lock until the operating
 /// system has freed its memory.

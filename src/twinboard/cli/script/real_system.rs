@@ -15,7 +15,7 @@ use twinboard_configuration::system::System;
 use twinboard_execution::report::{ExpectationReport, Report};
 use twinboard_messaging::text::{brief, counted, joined, listed};
 
-/// The last line names so many brokers, and counts the others.
+/// The last line names this many brokers, and counts the others.
 const MAX_NAMES: usize = 3;
 
 #[derive(Debug, Default)]

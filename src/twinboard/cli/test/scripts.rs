@@ -1,6 +1,6 @@
 //! Looks for the MQTT library of a program in the scripts that its command names.
 //!
-//! Most words of a command are no scripts, so a file that cannot be read is no error.
+//! Most words of a command are not scripts, so a file that cannot be read is not an error.
 
 use std::fs;
 use std::path::Path;

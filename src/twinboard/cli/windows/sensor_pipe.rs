@@ -41,12 +41,12 @@ const FIRST_VALUES_LIMIT: Duration = Duration::from_secs(10);
 const HAS_PIN_SCRIPT: &str = "TWINBOARD_HAS_PIN_SCRIPT";
 /// It sets this one if the output becomes the line "Status" of `systemctl status`.
 const PRINTS_STATUS: &str = "TWINBOARD_PRINTS_STATUS";
-/// The status is repeated so often. If it stays away, `run-program.sh` knows that the program hangs.
+/// The status is repeated this often. If it stays away, `run-program.sh` knows that the program hangs.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// A change within this time after a status waits for the next one. That script shows a status only
 /// if no further one waits.
 const STATUS_PAUSE: Duration = Duration::from_millis(100);
-/// If input lines have been waiting for so long without a break, they are merged.
+/// If input lines have been waiting for this long without a break, they are merged.
 const MAX_INPUT_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct SensorPipe {

@@ -8,7 +8,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 
 use crate::cli::process::output::{self, errln};
 
-/// Beyond so many unprinted lines, the oldest one is dropped. Each line has all states.
+/// Beyond this many unprinted lines, the oldest one is dropped. Each line has all states.
 const MAX_WAITING: usize = 1_000;
 
 pub(super) struct StatePrinter {

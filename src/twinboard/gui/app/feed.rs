@@ -24,7 +24,7 @@ const FLOOD_RATE: u128 = 1_000;
 const FLOOD_DELAY: Duration = Duration::from_millis(100);
 /// How long the windows wait with a change that no command has caused. So steady traffic takes few frames.
 const STEADY_DELAY: Duration = Duration::from_millis(400);
-/// For so long after a command, its effects are shown without these delays.
+/// For this long after a command, its effects are shown without these delays.
 const EFFECT_TIME: Duration = Duration::from_millis(300);
 
 /// Receives the world's snapshots. The windows and the world's thread share it.

@@ -61,7 +61,7 @@ use crate::gui::context::view::ViewContext;
 /// A storage key.
 const ONE_WINDOW_FOR_SIZE_KEY: &str = "one window for size";
 
-/// After a click, a program's window waits so long for the result, and shows it in the same frame.
+/// After a click, a program's window waits this long for the result, and shows it in the same frame.
 const CLICK_WAIT: Duration = Duration::from_millis(25);
 
 /// The state of all windows.
@@ -143,7 +143,7 @@ impl App {
         self.is_one_window = false;
     }
 
-    /// Shows an error in the line at the bottom.
+    /// Shows an error in the status bar.
     pub(crate) fn show_error(&mut self, text: String) {
         self.lab.command_failed(text);
     }

@@ -35,7 +35,7 @@ use crate::gui::widgets::{IN_BROWSER, controls, dialog};
 /// The size of a picture, and the least width of a card; in points.
 const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
-/// So many drafts are listed at first. Each reset of an edited system adds one.
+/// This many drafts are listed at first. Each reset of an edited system adds one.
 const FIRST_DRAFTS: usize = 4;
 const DUAL_BOARD: &str = "dual-board";
 

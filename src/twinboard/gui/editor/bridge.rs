@@ -213,7 +213,7 @@ fn show_rule(
         if let Some(prefix) =
             typed(ui, &old[at], PREFIX_WIDTH, "none", &format!("{label} for {name}"))
         {
-            // A prefix is nearly always meant as a level of its own. The tab *Files* takes any other one.
+            // A prefix is nearly always meant as a level of its own. The *Files* tab takes any other one.
             let needs_slash = !prefix.is_empty()
                 && !prefix.ends_with('/')
                 && !name.is_empty()

@@ -131,7 +131,7 @@ pub(crate) struct Files {
     pub resets: u64,
 }
 
-/// What the line at the bottom of the Lab says after a change.
+/// What the status bar of the Lab says after a change.
 #[derive(Debug)]
 pub(crate) struct Message {
     pub text: String,
@@ -518,7 +518,7 @@ impl Files {
 fn effects(old: &System, new: &System) -> String {
     let nodes = old.hosts.iter().flat_map(|host| &host.nodes);
     let nodes = nodes.filter(|node| new.find(&node.name).is_some() && !new.has_same(node));
-    // A program with sensors keeps its states, so its restart is no news.
+    // A program with sensors keeps its states, so its restart is not news.
     let restarted = nodes
         .clone()
         .filter(|node| node.as_broker().is_some() || NodeSwitch::all_of(node).is_empty());

@@ -1,4 +1,4 @@
-//! Shows the tab *Files*, in which the user edits the text of one file and applies it.
+//! Shows the *Files* tab, in which the user edits the text of one file and applies it.
 
 use egui::{
     Align, CentralPanel, ComboBox, Frame, Label, Margin, Panel, RichText, Role, ScrollArea, Ui,

@@ -9,7 +9,7 @@
 //! Apply          ---> Command::ChangeSystem
 //! ```
 //!
-//! This folder owns the tab *Files*, and the settings in the inspector.
+//! This folder owns the *Files* tab, and the settings in the inspector.
 
 mod board;
 mod bridge;

@@ -1,4 +1,4 @@
-//! Tests the tab *Files* with the dual board: typed text shows its errors and effects, and can be
+//! Tests the *Files* tab with the dual board: typed text shows its errors and effects, and can be
 //! applied or fixed. The tests write no files.
 
 use crossbeam_channel::Receiver;

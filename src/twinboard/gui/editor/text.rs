@@ -1,4 +1,4 @@
-//! Shows the text field of the tab *Files*, with line numbers, and with the linter's findings below
+//! Shows the text field of the *Files* tab, with line numbers, and with the linter's findings below
 //! their lines. egui's `TextEdit` has neither. So the laid-out rows are moved apart, and the
 //! findings are painted into the gaps.
 

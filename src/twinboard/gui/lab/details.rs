@@ -1,4 +1,4 @@
-//! Places the [`inspector`]. It takes the right half of the Lab's lower pane, or the tab *Details*
+//! Places the [`inspector`]. It takes the right half of the Lab's lower pane, or the *Details* tab
 //! in a window without room for that.
 
 use egui::{Align2, Key, Rect, ScrollArea, Ui, vec2};

@@ -24,7 +24,7 @@ const VERDICT_WIDTH: f32 = 230.0;
 /// The room that is kept for *Undo*, so that no other button moves when it comes.
 const UNDO_WIDTH: f32 = 150.0;
 const MENU_WIDTH: f32 = 270.0;
-/// So many characters of its folder's name stand with the title.
+/// This many characters of its folder's name stand with the title.
 const MAX_FOLDER_NAME: usize = 24;
 /// The mark of a system with changes that are not saved.
 const EDITED: &str = "edited";

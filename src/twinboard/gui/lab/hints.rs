@@ -173,7 +173,7 @@ fn message_hint(snapshot: &Snapshot, has_windows: bool) -> MessageHint {
                 .any(|(_, program)| program.state.shown.number(PUBLISHED) != Some(0)),
         },
         (None, None) => MessageHint {
-            text: "Open the tab Console, and type a mosquitto_sub or mosquitto_pub line."
+            text: "Open the Console tab, and type a mosquitto_sub or mosquitto_pub line."
                 .to_owned(),
             again: "publish a message",
             // This hint is skipped, except in a live system without any program.

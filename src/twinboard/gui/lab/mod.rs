@@ -74,7 +74,7 @@ pub(crate) struct Lab {
     covers_map: bool,
     /// Whether the window has room for the inspector beside the tabs.
     has_inspector_pane: bool,
-    /// The tab to which closing the tab *Details* returns.
+    /// The tab to which closing the *Details* tab returns.
     tab_before_details: Tab,
     /// The part whose details were shown last, and the number of that pass.
     last_details: Option<(Option<Selection>, u64)>,
@@ -90,7 +90,7 @@ pub(crate) struct Lab {
     pub verdict: Verdict,
     /// The messages that have callouts on the map.
     fates: Fates,
-    /// The tab *Packets*.
+    /// The *Packets* tab.
     ladder: LadderView,
     slow_motion: SlowMotion,
     /// Whether its diagram has the room of the map and of the tabs in this frame.
@@ -323,7 +323,7 @@ impl Lab {
             }
         }
         self.is_selection_new = std::mem::take(&mut self.map.was_clicked);
-        // Without room for the inspector, a click opens the tab *Details*. But the tab *Files*
+        // Without room for the inspector, a click opens the *Details* tab. But the *Files* tab
         // stays for a bridge, because it scrolls to that bridge.
         let is_cable = matches!(self.map.selected, Some(Selection::Cable(_)));
         if self.is_selection_new

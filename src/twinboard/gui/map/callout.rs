@@ -120,7 +120,7 @@ impl Canvas<'_> {
         };
         let id = self.ui.scope_id().with(("callout", self.taken.len()));
         self.taken.push(rect);
-        // A click on it is no click on the map.
+        // A click on it is not a click on the map.
         self.ui.interact(rect, id, Sense::CLICK);
         painter.rect(rect, radius::M, fill, Stroke::new(1.5, colour), StrokeKind::Inside);
         let nodes = places.nodes.iter().flatten().copied();
@@ -197,7 +197,7 @@ impl Canvas<'_> {
             );
             let size = (content + 2.0 * PADDING).max(Vec2::splat(close_width + space::S)).ceil();
             if let Some(place) = free_place(obstacles.clone(), view, size, near)
-                // A lesson has no line at the bottom that could show the callout instead.
+                // A lesson has no status bar that could show the callout instead.
                 && !(self.has_buttons && card.is_some_and(|card| is_at_other_board(place, card, &places.boards)))
             {
                 return Some((place, galley));

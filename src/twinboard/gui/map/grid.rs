@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-/// The search for a good arrangement gives up after so many steps, and takes the best one so far.
+/// The search for a good arrangement gives up after this many steps, and takes the best one so far.
 const MAX_STEPS: u32 = 4_000;
 
 // The costs of an arrangement's flaws. The search takes the arrangement with the lowest sum.
@@ -129,7 +129,7 @@ impl Grid {
         Cell { row: most(|cell| cell.row), column: most(|cell| cell.column) }
     }
 
-    /// Whether its rows are at most as wide as so many boards.
+    /// Whether its rows are at most as wide as this many boards.
     pub(super) fn fits(&self, per_row: usize) -> bool {
         usize::from(self.last().column.unsigned_abs()) + 2 <= 2 * per_row
     }

@@ -13,7 +13,7 @@ use crate::gui::texts::part_text;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::rule_switch::{self, Switch};
 
-/// On a large card, the switches stand beside the topic if all of it fits there, or so many letters.
+/// On a large card, the switches stand beside the topic if all of it fits there, or this many letters.
 const LETTERS_IF_LARGE: usize = 28;
 /// The same limit for a compact card.
 const LETTERS_IF_COMPACT: usize = 13;

@@ -18,7 +18,7 @@ use crate::gui::style::tokens::{Sizes, space};
 
 /// Where a label is tried on its part of the line; 0 is the start, 1 the end.
 const ALONG: [f32; 9] = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
-/// The search for a place beside a line gives up after so many steps to each side.
+/// The search for a place beside a line gives up after this many steps to each side.
 const NEARBY_STEPS: usize = 80;
 
 /// The height of the room between two rows, in points.

@@ -15,7 +15,7 @@ use twinboard_messaging::program::fence::is_fence;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
-/// So many entries of the trace are searched for the last message.
+/// This many entries of the trace are searched for the last message.
 const MAX_SEARCHED: usize = 2_000;
 /// A message that has not left its node after this time does not leave it any more.
 const SEND_TIME: Duration = Duration::from_millis(300);

@@ -12,7 +12,7 @@ use super::is_http_client;
 pub(crate) enum Queue {
     Messages(usize),
     CleanSession,
-    /// So many are in the session that the program had before an edit made it clean.
+    /// This many are in the session that the program had before an edit made it clean.
     ToBeDiscarded(usize),
     /// Nobody can say what the broker will have when it starts.
     BrokerIsDown,

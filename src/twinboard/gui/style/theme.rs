@@ -236,7 +236,7 @@ pub(crate) fn state_colours(state: Option<bool>) -> (Color32, Color32) {
     }
 }
 
-/// The colour of a packet, in the tab *Packets* and on the map. `None`: it cannot be decoded, or it was lost.
+/// The colour of a packet, in the *Packets* tab and on the map. `None`: it cannot be decoded, or it was lost.
 pub(crate) fn packet_colour(palette: &Palette, kind: Option<PacketKind>) -> Color32 {
     match kind {
         Some(PacketKind::PUBLISH) => palette.accent,

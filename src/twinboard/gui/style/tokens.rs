@@ -83,7 +83,7 @@ impl Sizes {
         FontId::monospace(self.text - 1.0)
     }
 
-    /// The width of so many letters of code.
+    /// The width of this many letters of code.
     pub(crate) fn code_width(self, letters: usize) -> f32 {
         /// The width of a monospace letter, as a part of the font's size.
         const LETTER_WIDTH: f32 = 0.61;

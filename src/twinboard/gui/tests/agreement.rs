@@ -58,7 +58,7 @@ pub(super) fn check_numbers(cx: &ViewContext, missed: &Misses) -> Result<(), Str
         |holds: bool, text: &str| if holds { Ok(()) } else { Err(format!("{missed:?}: {text}")) };
     let account = &cx.lab.account;
     let header = Header::of(cx, account, &[], &[], |_, holds| holds).text;
-    // A viewer that has left properly is no warning, so the header leaves it out beside others.
+    // A viewer that has left properly is not a warning, so the header leaves it out beside others.
     let is_warned = |it: &SubscriberAccount| {
         it.exceptions
             .iter()

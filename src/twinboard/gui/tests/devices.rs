@@ -32,7 +32,7 @@ fn publish(app: &mut TestApp, celsius: f32) {
     type_line(app, &format!("mosquitto_pub -p 1883 -t {TOPIC} -r -q 1 -m '{payload}'"));
 }
 
-/// Puts a value from the message on `TOPIC` onto a display, by clicking in the tab *Topics*.
+/// Puts a value from the message on `TOPIC` onto a display, by clicking in the *Topics* tab.
 fn add_tile(app: &mut TestApp, value: &str, display: &str) {
     app.click_all(&[
         "Topics",

@@ -22,7 +22,7 @@ use crate::gui::panels::ladder::message::MessagePackets;
 
 const SEEDS: u64 = 3;
 const SNAPSHOTS_PER_RUN: usize = 4;
-/// So many journeys of a snapshot are compared with the views, which read the trace.
+/// This many journeys of a snapshot are compared with the views, which read the trace.
 const JOURNEYS_TO_VIEW: usize = 15;
 
 #[test]
@@ -141,7 +141,7 @@ fn assert_packets(snapshot: &Snapshot, journeys: &[Journey], context: &str) {
     }
 }
 
-/// The tab *Packets*, the printed path and the fate of a last message agree with the journeys.
+/// The *Packets* tab, the printed path and the fate of a last message agree with the journeys.
 fn assert_views(snapshot: &Snapshot, ledger: &Ledger, journeys: &[Journey], context: &str) {
     // The views get their journeys from the follower.
     let follower = snapshot.follower();

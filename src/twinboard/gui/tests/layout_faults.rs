@@ -76,7 +76,7 @@ impl<'a> Painting<'a> {
     fn add_text(&mut self, text: &'a TextShape, clip: Rect) {
         let words = text.galley.text();
         let sections = &text.galley.job.sections;
-        // A paragraph that begins in the middle of a line is no rectangle.
+        // A paragraph that begins in the middle of a line is not a rectangle.
         for row in &text.galley.rows {
             let rect = row
                 .visuals

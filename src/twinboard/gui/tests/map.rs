@@ -207,7 +207,7 @@ fn clients_from_outside_have_a_row_on_the_map() {
     let rows =
         |app: &TestApp| app.names().iter().filter(|name| name.starts_with("Select ")).count();
     let before = rows(&app);
-    // The bridge of board 2 is no client from outside.
+    // The bridge of board 2 is not a client from outside.
     let sessions = &mut broker_mut(&mut snapshot, 0).sessions;
     sessions.push(SessionView::connected("bridge_to_broker1".to_owned()));
     app.update(&snapshot);

@@ -1,4 +1,4 @@
-//! Tests the line at the bottom of the Lab: when errors, hints and confirmations come and go. Also
+//! Tests the status bar of the Lab: when errors, hints and confirmations come and go. Also
 //! tests the demo, which plays a system's script, and the replay of packets.
 
 use twinboard_configuration::conf::scenario::{Step, StepAction};

@@ -80,7 +80,7 @@ impl LiveLab {
         }
     }
 
-    /// Waits until the trace has the connections of so many clients. Their broker knows of them a moment earlier.
+    /// Waits until the trace has the connections of this many clients. Their broker knows of them a moment earlier.
     fn wait_for_clients(&mut self, count: usize) {
         self.wait_until(|lab| lab.snapshot.lab.clients.len() == count);
     }

@@ -385,7 +385,7 @@ fn an_empty_log_says_where_the_packets_are() {
     snapshot.trace.clear();
     let mut app = TestApp::new(&snapshot);
     app.click_all(&["Select Board 1's broker*", "Log"]);
-    assert!(app.shows_part("No recent lines. The tab Packets shows"));
+    assert!(app.shows_part("No recent lines. The Packets tab shows"));
 }
 
 #[test]

@@ -436,7 +436,7 @@ fn the_result_says_what_keeps_a_message_from_a_subscriber_beyond_the_hop() {
         app.click("Start Card 2 monitor on the map");
         wait(&mut app, 5);
         finish(&mut app);
-        // What the monitor publishes at its start is no click.
+        // What the monitor publishes at its start is not a click.
         app.expect(&["Sensor 2 → KO. Handshake", after_start]);
     }
 }

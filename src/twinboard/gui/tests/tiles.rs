@@ -134,7 +134,7 @@ fn the_notes_and_the_line_follow_a_click_and_a_restart() {
     let notes = "restored, restored, restored, was queued, was queued, was queued";
     let restore = "Restored from the retained sensors/all and the queued sensors/card1.";
     expect(lab, CARD2, notes, restore);
-    // Card 1 publishes the same states again, which is no change.
+    // Card 1 publishes the same states again, which is not a change.
     lab.wait(Duration::from_mins(5)).act(CARD1, Action::Restart);
     expect(lab, CARD2, notes, restore);
     expect(lab, CARD1, "restored, restored, restored", "Restored from the retained sensors/card1.");

@@ -22,7 +22,7 @@ pub(super) fn lab() -> TestApp {
     app
 }
 
-/// Lets so many seconds of simulated time pass. No tile may stay wrong under a green header meanwhile.
+/// Lets this many seconds of simulated time pass. No tile may stay wrong under a green header meanwhile.
 pub(super) fn wait(app: &mut TestApp, seconds: usize) {
     let mut wrong_frames = 0;
     for _ in 0..10 * seconds {

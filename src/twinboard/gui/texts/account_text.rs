@@ -14,10 +14,10 @@ use twinboard_messaging::text::{brief, capitalized, listed};
 
 use super::names;
 
-/// The line has room for so many sentences, and the header's details for so many.
+/// The line has room for this many sentences, and the header's details for this many.
 pub(crate) const FEW: usize = 2;
 const MAX_DETAILS: usize = 3;
-/// One sentence names at most so many subscribers.
+/// One sentence names at most this many subscribers.
 const MAX_SUBSCRIBERS: usize = 3;
 
 /// Who, how many and why, with one sentence for each of at most `most` causes. The newest warning

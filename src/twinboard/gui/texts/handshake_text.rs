@@ -18,7 +18,7 @@ use twinboard_messaging::text::{capitalized, joined, listed, shortened, visible}
 use super::event_text::Level;
 use super::names;
 
-/// So many subscribers with the same outcome are named.
+/// This many subscribers with the same outcome are named.
 const MAX_NAMES: usize = 2;
 const MAX_TOPIC_CHARS: usize = 40;
 const MAX_STATE_CHARS: usize = 20;

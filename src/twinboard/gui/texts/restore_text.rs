@@ -1,7 +1,7 @@
 //! Tells the user what came back after a start of the system, a board or a node, and from where. It
 //! has the sentences for a [`Recovery`].
 //!
-//! [`Restore::update`] makes the one for the line at the bottom of the Lab, such as "Board 1
+//! [`Restore::update`] makes the one for the status bar of the Lab, such as "Board 1
 //! started: sensors 1, 2, 3 came from Board 1's disk."
 //!
 //! A `start` is the trace entry with which the parts started.
@@ -28,7 +28,7 @@ use super::names;
 const MAX_SENSORS: usize = 6;
 const MAX_NAMES: usize = 2;
 
-/// Follows the last start for the line at the bottom of the Lab.
+/// Follows the last start for the status bar of the Lab.
 #[derive(Debug, Default)]
 pub(crate) struct Restore {
     recovery: Option<Recovery>,

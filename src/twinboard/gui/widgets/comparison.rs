@@ -11,7 +11,7 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::NARROW;
 use crate::gui::texts::scene_text;
 
-/// So many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
+/// This many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
 /// The time between two frames of the animation.
 const FRAME_PAUSE: std::time::Duration = std::time::Duration::from_millis(60);

@@ -33,7 +33,7 @@ const MIN_ARROWS: f32 = 124.0;
 const SMALL_BELOW: f32 = 700.0;
 /// A wider diagram would be harder to read; in points.
 const MAX_WIDTH: f32 = 960.0;
-/// A handshake with one break has so many rows. The rows of a shorter one are no higher, so that
+/// A handshake with one break has this many rows. The rows of a shorter one are no higher, so that
 /// they stay in their places when it grows.
 const USUAL_ROWS: usize = 6;
 /// The width and the height that a large diagram needs, in font sizes: with notes of one line, and

@@ -27,7 +27,7 @@ impl MoreSettings {
         Self { plugins: Vec::new(), ..self.clone() }
     }
 
-    /// Those of them that have other values in `other`. Each needs a restart.
+    /// The options that have other values in `other`. Each needs a restart.
     pub fn changed_options(&self, other: &Self) -> Vec<&'static str> {
         let Self { text_listeners, holds_text_clients, plugins: _ } = self;
         let all = [

@@ -36,7 +36,7 @@ fn on_disk(root: &TempDir) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Leaves what a kill leaves after so many files were replaced.
+/// Leaves what a kill leaves after this many files were replaced.
 fn kill_after(change: &Transaction, count: usize) {
     let mut steps = Vec::new();
     change.stage(&mut steps).expect("it is staged");

@@ -23,7 +23,7 @@ use super::FILE;
 use super::control::{Report, Request, SessionReport, StatusUpdate, write_line};
 use super::state::changes_retained;
 
-/// The lab waits so long for a status. After that, it shows the last one until the answer comes.
+/// The lab waits this long for a status. After that, it shows the last one until the answer comes.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What a journal has before its broker starts.

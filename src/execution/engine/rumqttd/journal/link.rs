@@ -94,7 +94,7 @@ impl RouterLink {
         filters: impl Iterator<Item = &'a Filter>,
     ) -> io::Result<()> {
         let mut link = Link::open(&self.connect, client.as_str(), false)?;
-        // The router looks for the retained messages of only so many filters at once, and would
+        // The router looks for the retained messages of only this many filters at once, and would
         // send those of the others to the client later.
         for filter in filters {
             link.ask(subscription(1, [filter]))?;

@@ -31,7 +31,7 @@ use crate::world::reading::follower::Follower;
 
 /// A `wait` step gets a scene only if it is at least this long.
 const LONG_WAIT: Duration = Duration::from_secs(10);
-/// A story ends after so many scenes.
+/// A story ends after this many scenes.
 const MAX_SCENES: usize = 200;
 
 pub(crate) const HANDSHAKE: [PacketKind; 4] =

@@ -98,7 +98,7 @@ impl<'a> Teller<'a> {
         let tone =
             if event.receiver().as_board().is_some() { Tone::Normal } else { Tone::Delivered };
         let mut is_duplicate = false;
-        // A retained copy answers a new subscription, so it is no duplicate.
+        // A retained copy answers a new subscription, so it is not a duplicate.
         if tone == Tone::Delivered && event.outcome.arrived() && !publish.retain {
             let is_first = self.memory.received.insert((journey.key, cable));
             // The receiver recognizes a resent PUBLISH with QoS 2 [MQTT-4.3.3-2].

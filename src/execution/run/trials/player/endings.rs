@@ -18,7 +18,7 @@ use crate::run::trials::series::Rhythm;
 use crate::run::trials::status::{announces_online, says_online};
 use crate::run::trials::{Step, Trial};
 
-/// Docker waits so long after SIGTERM.
+/// Docker waits this long after SIGTERM.
 const STOP_TIME: Duration = Duration::from_secs(10);
 
 /// A message that says that the program is online.

@@ -21,7 +21,7 @@ use crate::run::trials::series::GREETING;
 use crate::run::trials::{Step, Trial};
 use crate::world::printed_error::ErrorKind;
 
-/// At most so many known topics, and as many guessed ones, are tried one by one.
+/// At most this many known topics, and as many guessed ones, are tried one by one.
 const MAX_SINGLE_TOPICS: usize = 10;
 
 /// What has shown at once while the client got each payload.

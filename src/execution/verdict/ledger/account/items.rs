@@ -171,7 +171,7 @@ impl Items {
         self.open.keys().copied()
     }
 
-    /// Those of them that began with these entries.
+    /// The messages with an open item that began with these entries.
     pub(super) fn open_among(&self, entries: Range<u64>) -> impl Iterator<Item = JourneyKey> {
         let later = self.open.range(JourneyKey(entries.start)..).map(|(key, _)| *key);
         later.take_while(move |key| key.0 < entries.end)
@@ -287,7 +287,7 @@ impl Items {
         self.count_closed(key, withdrawn);
     }
 
-    /// Notes that so many items of a message are no longer open.
+    /// Notes that this many items of a message are no longer open.
     fn count_closed(&mut self, key: JourneyKey, closed: usize) {
         let Some(open) = self.open.get_mut(&key) else { return };
         *open -= closed;

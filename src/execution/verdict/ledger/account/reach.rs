@@ -15,7 +15,7 @@ use crate::verdict::ledger::{Ledger, SessionKey};
 
 /// Prefixes in a mesh of bridges could give one message a vast number of topics.
 const MAX_STOPS: usize = 1_000;
-/// The reaches of so many topics are kept for later messages.
+/// The reaches of this many topics are kept for later messages.
 const MAX_CACHED: usize = 1_000;
 
 #[derive(Debug)]

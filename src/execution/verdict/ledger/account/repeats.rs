@@ -9,7 +9,7 @@ use crate::trace::{Entry, Event, PacketEvent};
 use crate::verdict::account::{Cause, Reason, Repeat, Via};
 use crate::verdict::ledger::{Delivery, Ledger, Message};
 
-/// So many hops of a message are searched. One in a loop has no first.
+/// This many hops of a message are searched. One in a loop has no first.
 const MAX_HOPS: usize = 100;
 
 fn arrived_publishes(entries: &[Arc<Entry>]) -> impl Iterator<Item = &PacketEvent> {

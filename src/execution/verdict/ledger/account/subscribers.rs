@@ -13,7 +13,7 @@ use crate::verdict::account::{SubscriberAccount, SubscriberId, SubscriberName};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::tracker::{SessionKey, TrackedConnection};
 
-/// So many clients that have left keep accounts of their own. Older ones are summed up.
+/// This many clients that have left keep accounts of their own. Older ones are summed up.
 const MAX_DEPARTED: usize = 200;
 /// The number of filters that can be added to a new index in any case.
 const MIN_ROOM: usize = 64;

@@ -35,7 +35,7 @@ pub(in crate::verdict::ledger) struct HopStates {
     pub(super) open_connections: BTreeSet<u64>,
     /// The sessions whose CONNECT has no answer yet, each with its cable.
     pub(super) connecting: BTreeMap<Arc<SessionKey>, CableName>,
-    /// Those of them that their brokers have accepted.
+    /// The connecting sessions that their brokers have accepted.
     awaiting_connack: BTreeSet<Arc<SessionKey>>,
     now: Duration,
 }

@@ -137,7 +137,7 @@ impl Ledger {
                         .get(broker)
                         .is_some_and(|state| state.has_will_on(&message.topic))
             }
-            // It retains nothing there, although the message is no deletion and cannot have
+            // It retains nothing there, although the message is not a deletion and cannot have
             // expired.
             None => {
                 !message.payload.is_empty()

@@ -12,7 +12,7 @@ use twinboard_messaging::mqtt::Filter;
 use crate::trace::Endpoint;
 use crate::verdict::tracker::SessionKey;
 
-/// rumqttd keeps at least so many bytes for a filter. Its newest segment may be almost empty.
+/// rumqttd keeps at least this many bytes for a filter. Its newest segment may be almost empty.
 const KEPT_BYTES: usize = (SEGMENTS - 1) * SEGMENT_BYTES;
 
 /// The bytes that each session has not been sent, by its filters. The rules of a bridge share one

@@ -18,7 +18,7 @@ pub(super) enum RetainedSync {
     Idle,
     /// The relay has sent a SUBSCRIBE that may bring retained messages.
     AwaitsSubAck,
-    /// So many messages have come since SUBACK.
+    /// This many messages have come since SUBACK.
     Counting(usize),
     /// The subscription and the query have brought all retained messages.
     Complete,

@@ -24,7 +24,7 @@ use crate::trace::fact::RelayGap;
 const LOCAL: usize = Direction::Out as usize;
 const REMOTE: usize = Direction::In as usize;
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// Messages with QoS 0 are dropped while so much waits for a slow broker. The senders limit the
+/// Messages with QoS 0 are dropped while this much waits for a slow broker. The senders limit the
 /// others themselves.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
 /// The time between two attempts to get a subscription that a broker has refused.

@@ -18,7 +18,7 @@ use crate::world::snapshot::ProgramView;
 /// A built-in program publishes within this time after a change or a message. The ledger of a live
 /// world has caught up with a packet after the same time.
 const REACTION_TIME: Duration = Duration::from_secs(1);
-/// The packet to which a program answers is among so many entries before its own.
+/// The packet to which a program answers is among this many entries before its own.
 const MAX_SEARCHED: u64 = 500;
 
 /// Why the message of a handshake is sent.

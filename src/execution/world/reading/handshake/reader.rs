@@ -17,7 +17,7 @@ use crate::world::Snapshot;
 
 /// Beyond this number, the oldest handshakes are forgotten, the finished ones first.
 const MAX_HANDSHAKES: usize = 200;
-/// A handshake that breaks again and again keeps its first and its last packets, so many in all.
+/// A handshake that breaks again and again keeps its first and its last packets, this many in all.
 const MAX_TRANSFERS: usize = 40;
 /// A broker sends its retained copies within this time after a CONNACK or a subscription.
 const COPY_TIME: Duration = Duration::from_secs(2);

@@ -25,7 +25,7 @@ use crate::world::Snapshot;
 /// States come back for this long after a start, because a bridge may wait 30 seconds before it
 /// connects.
 pub const RECONNECT_TIME: Duration = Duration::from_secs(35);
-/// The search for restored messages ends after so many entries of the trace.
+/// The search for restored messages ends after this many entries of the trace.
 pub const MAX_ENTRIES: usize = 20_000;
 
 /// Where a state was at the moment of a start.

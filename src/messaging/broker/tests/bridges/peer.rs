@@ -151,7 +151,7 @@ fn the_newest_retained_message_wins() {
     check("49 2 a", "", &["", "m"], "t=m");
 }
 
-/// A message that is sent because the bridge subscribed is no news if this broker has a newer one.
+/// A message that is sent because the bridge subscribed is not news if this broker has a newer one.
 #[test]
 fn older_retained_messages_are_ignored_when_a_bridge_subscribes() {
     let (mut bench, link, _) = between_peers();

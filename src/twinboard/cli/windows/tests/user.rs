@@ -407,7 +407,7 @@ impl OpenLab {
         self.wait_until(|lab| lab.view().failed_sensors != before);
     }
 
-    /// Changes the text of `board2.conf` in the tab *Files*.
+    /// Changes the text of `board2.conf` in the *Files* tab.
     fn type_text(&mut self, change: impl Fn(&str) -> String) {
         let field = "Text of board2.conf";
         self.app.click("Files");

@@ -159,7 +159,7 @@ impl Saving {
         // A file that is missing on the disk counts as new.
         old.retain(|path, _| place.join(path).exists());
         let mut may_differ = old == new;
-        // The README of an older release differs from today's, but that is no conflict.
+        // The README of an older release differs from today's, but that is not a conflict.
         if let Some(text) = old.get_mut(Path::new(README))
             && let Ok(on_disk) = std::fs::read_to_string(place.join(README))
             && is_earlier_readme(&on_disk)

@@ -22,7 +22,7 @@ use crate::gui::widgets::button::Button;
 pub(super) enum StepAction {
     Packet(Step),
     PlayOrPause,
-    /// Switches the tab *Packets* between the diagram and its rows.
+    /// Switches the *Packets* tab between the diagram and its rows.
     ShowRows(bool),
 }
 

@@ -52,9 +52,9 @@ const FRAME: Duration = Duration::from_millis(33);
 const MERGE_TIME: f64 = 0.08;
 /// A longer payload has no room on the map.
 const LABEL_CHARS: usize = 16;
-/// A cable is in use for so long after a message.
+/// A cable is in use for this long after a message.
 const IN_USE: Duration = Duration::from_millis(2_500);
-/// The traffic of a cable is steady when it has been in use for so long.
+/// The traffic of a cable is steady when it has been in use for this long.
 const STEADY: Duration = Duration::from_secs(2);
 /// Packets within this time after a command or a new connection count as its effect.
 const EFFECT: Duration = Duration::from_millis(500);
@@ -388,7 +388,7 @@ impl Traffic {
     }
 }
 
-/// The program that a message has reached. A board reads its own retained messages, too; that is no news.
+/// The program that a message has reached. A board reads its own retained messages, too; that is not news.
 fn news_for<'a>(snapshot: &Snapshot, event: &'a PacketEvent) -> Option<&'a NodeName> {
     let Endpoint::Program(name) = event.receiver() else { return None };
     let topic = event.topic()?;

@@ -29,7 +29,7 @@ use crate::gui::texts::names;
 use crate::gui::texts::restore_text;
 use crate::gui::widgets::button::Button;
 
-/// So much of a payload is shown in a callout.
+/// This much of a payload is shown in a callout.
 const MAX_PAYLOAD_CHARS: usize = 160;
 /// How long a message moves when it is shown again, in seconds.
 const SLOW_REPLAY_TIME: f64 = 1.5;
@@ -43,7 +43,7 @@ const MESSAGE_LIT_TIME: f64 = 2.0;
 const WAY_LIT_TIME: f64 = 6.0;
 /// More packets than this are not shown again.
 const MAX_SHOWN_AGAIN: usize = 40;
-/// So many hops of a message in a loop are shown again: three rounds of three brokers.
+/// This many hops of a message in a loop are shown again: three rounds of three brokers.
 const HOPS_OF_LOOP: usize = 10;
 /// After a longer pause than this, a packet no longer counts as the effect of a click; in seconds.
 const PAUSE: f64 = 1.0;
@@ -360,7 +360,7 @@ fn is_count_message(event: &PacketEvent) -> bool {
     event.message().is_some_and(|publish| CountMessage::parse(&publish.payload).is_ok())
 }
 
-/// "garden/door: open, QoS 2"; none if it is no message.
+/// "garden/door: open, QoS 2"; none if it is not a message.
 fn hop_label(event: &PacketEvent) -> Option<String> {
     let publish = event.message()?;
     Some(format!("{}, {}", message_text(event.topic()?, &publish.payload), publish.qos))

@@ -1,4 +1,4 @@
-//! The tab *Console*, in which the user types `mosquitto_pub` and `mosquitto_sub` command lines.
+//! The *Console* tab, in which the user types `mosquitto_pub` and `mosquitto_sub` command lines.
 //! The world starts a client for each valid line. This file has the input field and the buttons,
 //! and `rows` shows the output.
 
@@ -25,9 +25,9 @@ use crate::gui::style::tokens::space;
 use crate::gui::widgets::button::{self, Button};
 use crate::gui::widgets::{controls, dialog};
 
-/// So many lines are in the history.
+/// This many lines are in the history.
 const MAX_HISTORY: usize = 100;
-/// So many lines can be kept as buttons.
+/// This many lines can be kept as buttons.
 const MAX_KEPT: usize = 12;
 /// The most characters on a button.
 const MAX_LABEL: usize = 28;

@@ -1,4 +1,4 @@
-//! Shows the output of the tab *Console*, like a terminal.
+//! Shows the output of the *Console* tab, like a terminal.
 //!
 //! The output of clients comes from the snapshot. Help texts and syntax errors start no client, and
 //! are kept in `Notes`. Both are merged by their position in the trace.
@@ -13,7 +13,7 @@ use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::widgets::controls;
 
-/// So many rows are shown.
+/// This many rows are shown.
 const MAX_ROWS: usize = 200;
 /// The most characters of a line that are shown.
 const MAX_LINE: usize = 500;

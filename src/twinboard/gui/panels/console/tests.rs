@@ -1,4 +1,4 @@
-//! Tests the tab *Console* in simulated time, by typing valid lines, wrong lines and repeated ones.
+//! Tests the *Console* tab in simulated time, by typing valid lines, wrong lines and repeated ones.
 
 use egui::{Key, vec2};
 

@@ -1,5 +1,5 @@
 //! What the inspector shows of a broker: its state and ports, its sessions, who can reach it, the
-//! end of its log, and its config file. The broker's messages are in the tab *Topics*.
+//! end of its log, and its config file. The broker's messages are in the *Topics* tab.
 //!
 //! A broker that does not report its counts (`reports_status`) shows less.
 
@@ -206,7 +206,7 @@ fn log(ui: &mut Ui, cx: &ViewContext, host: &HostView) {
     if last.is_empty() {
         controls::remark(
             ui,
-            "No recent lines. The tab Packets shows what this broker sends and receives.",
+            "No recent lines. The Packets tab shows what this broker sends and receives.",
         );
     }
     for entry in last.into_iter().rev() {

@@ -28,7 +28,7 @@ use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 use crate::gui::widgets::findings::show_mistake;
 
-/// So many lines of a program's output are shown.
+/// This many lines of a program's output are shown.
 const MAX_OUTPUT_LINES: usize = 200;
 /// The height of the output, in points.
 const OUTPUT_HEIGHT: f32 = 220.0;

@@ -1,4 +1,4 @@
-//! Orders the columns of the tab *Packets*. Those of the system keep their order, whichever clients
+//! Orders the columns of the *Packets* tab. Those of the system keep their order, whichever clients
 //! from outside come and go, because the arrows of one row must not come to lie over each other.
 
 use twinboard_execution::trace::Endpoint;

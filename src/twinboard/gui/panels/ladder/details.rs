@@ -1,4 +1,4 @@
-//! Shows the details of the row that is selected in the tab *Packets*: the fields of its packet,
+//! Shows the details of the row that is selected in the *Packets* tab: the fields of its packet,
 //! buttons for the other packets of its handshake, and the journey of its message.
 
 use egui::text::LayoutJob;

@@ -1,4 +1,4 @@
-//! Draws the ladder of the tab *Packets*. A packet is an arrow between two columns, an event is a
+//! Draws the ladder of the *Packets* tab. A packet is an arrow between two columns, an event is a
 //! ring on its column, and a command is a line across all columns. `LadderView` does the scrolling
 //! and the selection.
 

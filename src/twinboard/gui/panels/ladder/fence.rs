@@ -1,4 +1,4 @@
-//! Keeps [fences](twinboard_messaging::program::fence) out of the tab *Packets*. A fence tells the user nothing
+//! Keeps [fences](twinboard_messaging::program::fence) out of the *Packets* tab. A fence tells the user nothing
 //! about the system, so its PUBLISH, its acknowledgements and its subscription are hidden.
 
 use std::collections::BTreeSet;

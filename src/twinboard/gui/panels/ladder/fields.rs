@@ -1,4 +1,4 @@
-//! Lists the fields of the packet that is selected in the tab *Packets*, each with a sentence that
+//! Lists the fields of the packet that is selected in the *Packets* tab, each with a sentence that
 //! explains it to a learner. This file draws nothing.
 
 use twinboard_execution::trace::answers_text;

@@ -1,4 +1,4 @@
-//! Decides which entries of the trace have a row in the tab *Packets*. This file draws nothing.
+//! Decides which entries of the trace have a row in the *Packets* tab. This file draws nothing.
 //!
 //! The user sets switches and types words. For example, `PUBLISH sensors/# -board2` keeps the
 //! PUBLISH packets on these topics that `board2` has neither sent nor received.

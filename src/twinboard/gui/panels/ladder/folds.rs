@@ -1,4 +1,4 @@
-//! Decides which packets share a row of the tab *Packets*.
+//! Decides which packets share a row of the *Packets* tab.
 //!
 //! Each hop of a message is an arrow. It continues the row in which the message came to its sender,
 //! unless it would lie over another arrow there. The acknowledgements, and a message's echo to its
@@ -42,7 +42,7 @@ struct FoldedRow {
     at: Duration,
     /// How many packets follow its head.
     size: usize,
-    /// Those of them that are drawn as arrows.
+    /// The packets after its head that are drawn as arrows.
     arrows: Vec<u64>,
     /// The indexes of the columns between which its arrows are.
     span: Option<Range<usize>>,
@@ -128,7 +128,7 @@ impl Folds {
         self.heads.get(&number).copied()
     }
 
-    /// How many packets follow this entry in its row; 0 if it is no head.
+    /// How many packets follow this entry in its row; 0 if it is not a head.
     pub(super) fn size_of(&self, head: u64) -> usize {
         self.rows.get(&head).map_or(0, |row| row.size)
     }

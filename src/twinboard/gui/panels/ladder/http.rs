@@ -1,4 +1,4 @@
-//! Shows an HTTP request as two arrows in the tab *Packets*.
+//! Shows an HTTP request as two arrows in the *Packets* tab.
 //!
 //! A request to a broker's HTTP listener is translated into MQTT, so the trace has it as MQTT
 //! packets. This file recognizes their connections, and picks one entry to stand for the request

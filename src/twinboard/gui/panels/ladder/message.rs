@@ -1,4 +1,4 @@
-//! Finds all packets of the message that is selected in the tab *Packets*, so that their rows and
+//! Finds all packets of the message that is selected in the *Packets* tab, so that their rows and
 //! their cables on the map can be highlighted.
 //!
 //! The journey tells which PUBLISH packets belong to the message. This file adds the

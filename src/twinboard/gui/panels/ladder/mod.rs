@@ -1,4 +1,4 @@
-//! The tab *Packets*: a ladder with an arrow for each hop of a message. A row unfolds to all its
+//! The *Packets* tab: a ladder with an arrow for each hop of a message. A row unfolds to all its
 //! packets, each of which is an entry of the trace. This file does the scrolling and the selection.
 //!
 //! ```text

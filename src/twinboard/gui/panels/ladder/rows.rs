@@ -1,4 +1,4 @@
-//! Keeps the list of the trace entries that have a row in the tab *Packets*.
+//! Keeps the list of the trace entries that have a row in the *Packets* tab.
 //!
 //! An entry has no row if the filter hides it, if it is folded into the row of its message, or if
 //! it is a fence. A frame reads only the new entries, unless the filter has changed or a simulated
@@ -18,7 +18,7 @@ use super::http::{Connections, Part};
 /// The greatest number of commits that are marked between two rows.
 const MAX_COMMITS: usize = 20;
 
-/// A frame reads so many entries more than have come since the last frame.
+/// A frame reads this many entries more than have come since the last frame.
 const CATCH_UP: u64 = 3_000;
 
 /// The rows for one filter.

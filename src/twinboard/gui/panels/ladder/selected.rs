@@ -1,4 +1,4 @@
-//! Finds room for the details of the row that is selected in the tab *Packets*. A packet of a
+//! Finds room for the details of the row that is selected in the *Packets* tab. A packet of a
 //! message has the diagram of its handshake besides, which covers the rows in a low pane.
 
 use egui::{Frame, Key, Margin, Panel, Ui};

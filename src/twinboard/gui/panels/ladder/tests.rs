@@ -1,4 +1,4 @@
-//! Tests the tab *Packets*: its rows and columns, its filter, scrolling, selection and folding.
+//! Tests the *Packets* tab: its rows and columns, its filter, scrolling, selection and folding.
 //!
 //! `TestTrace` makes a trace packet by packet: entry n is at n ms after 12:00, and `Out` leads away
 //! from the end that has connected.

@@ -1,4 +1,4 @@
-//! Puts packets, events and payloads into words for the tab *Packets*.
+//! Puts packets, events and payloads into words for the *Packets* tab.
 
 use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;

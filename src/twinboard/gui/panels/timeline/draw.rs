@@ -1,4 +1,4 @@
-//! Paints the [lanes](super::lanes) of the tab *Timeline*, and converts between times and screen
+//! Paints the [lanes](super::lanes) of the *Timeline* tab, and converts between times and screen
 //! positions. Spans become bars, or a line chart if they have numbers, and marks become pins.
 
 use std::time::Duration;

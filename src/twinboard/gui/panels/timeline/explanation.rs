@@ -26,10 +26,10 @@ use crate::gui::texts::scene_text;
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 
-/// What follows a mark is read from at most so many entries, and so many of its scenes are listed.
+/// What follows a mark is read from at most this many entries, and this many of its scenes are listed.
 const MAX_ENTRIES: u64 = 2_000;
 const MAX_SCENES: usize = 20;
-/// The packet that brings a state is reported at most so many entries before the state.
+/// The packet that brings a state is reported at most this many entries before the state.
 const ENTRIES_BEFORE_STATE: u64 = 12;
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Decides which lanes (rows) the tab *Timeline* has, in which order, and what is in each. It reads
+//! Decides which lanes (rows) the *Timeline* tab has, in which order, and what is in each. It reads
 //! the history in a snapshot, and draws nothing.
 //!
 //! A lane has [`Span`]s, and *marks* for single events: commands, problems and new values. A sensor
@@ -29,7 +29,7 @@ use crate::gui::texts::names;
 /// A tile that follows its sensor within this time is not out of date.
 const USUAL_DELAY: Duration = Duration::from_millis(300);
 
-/// So many tallies have their lanes above the brokers. More would push the brokers out of view.
+/// This many tallies have their lanes above the brokers. More would push the brokers out of view.
 const FEW_TALLIES: usize = 2;
 /// This many bridges have their lanes above the sensors. More would push the sensors out of view.
 const FEW_BRIDGES: usize = 2;
@@ -214,7 +214,7 @@ impl<'a> Source<'a> {
         let is_tally =
             matches!(self, Self::Node(_, NodeView::Program(program)) if program.state.is_tally());
         all.retain(|change| match &change.what {
-            // A tally receives any message on its topics, so one without a number is no fault.
+            // A tally receives any message on its topics, so one without a number is not a fault.
             ChangeKind::Problem(Problem::Reported(entry)) if is_tally => !matches!(
                 entry.event,
                 Event::Program { event: twinboard_messaging::program::Event::Ignored { .. }, .. }

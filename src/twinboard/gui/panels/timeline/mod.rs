@@ -1,4 +1,4 @@
-//! The tab *Timeline*: a horizontal lane for each sensor, tile, bridge, broker and program.
+//! The *Timeline* tab: a horizontal lane for each sensor, tile, bridge, broker and program.
 //!
 //! [`lanes`] makes them from the history of the run, `draw` paints them, and this file handles the
 //! time axis and the clicks. A click on a mark explains it. In simulated time, a click anywhere

@@ -1,4 +1,4 @@
-//! Lays out and paints the cell of one [`Place`] in the tab *Topics*.
+//! Lays out and paints the cell of one [`Place`] in the *Topics* tab.
 //!
 //! The cell has the last payload, where and when that came from, the messages that are queued on
 //! the topic, and a small chart if the payloads are numbers. If the broker across a bridge has

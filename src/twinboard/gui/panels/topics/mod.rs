@@ -1,4 +1,4 @@
-//! The tab *Topics* shows the last messages of all brokers side by side: a row for each topic, and
+//! The *Topics* tab shows the last messages of all brokers side by side: a row for each topic, and
 //! a column for each broker. It marks where brokers differ that a bridge should keep equal.
 //!
 //! A click on the cell of a [`Place`] shows the payload, and the hops by which the message came.

@@ -1,4 +1,4 @@
-//! Shows the payload of the message that is selected in the tab *Topics*: JSON as a tree that
+//! Shows the payload of the message that is selected in the *Topics* tab: JSON as a tree that
 //! folds, and anything else as text.
 //!
 //! Each single value is a button. The caller attaches a menu to it, with which the user puts the

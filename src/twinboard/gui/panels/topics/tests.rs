@@ -1,4 +1,4 @@
-//! Tests the tab *Topics* with systems in simulated time: which topics differ between two brokers
+//! Tests the *Topics* tab with systems in simulated time: which topics differ between two brokers
 //! while their bridge is cut, what a cell says, and how very many topics are grouped and filtered.
 //!
 //! In `dual-board`, a click on a sensor publishes a retained message: `card1_monitor` on

@@ -1,4 +1,4 @@
-//! The menu "Show this value on", which opens from a value in the tab *Topics*.
+//! The menu "Show this value on", which opens from a value in the *Topics* tab.
 //!
 //! It lists the displays of each board, and returns the choice as a `NewTile`; it changes no file
 //! itself. Bridges may add prefixes, so the tile gets the topic that the message has at its board.

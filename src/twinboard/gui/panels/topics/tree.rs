@@ -1,4 +1,4 @@
-//! Merges the topics of all brokers into one tree for the tab *Topics*, and finds where the brokers
+//! Merges the topics of all brokers into one tree for the *Topics* tab, and finds where the brokers
 //! differ. It draws nothing.
 //!
 //! The brokers at the ends of a bridge differ in a topic if a rule forwards it, but the receiving

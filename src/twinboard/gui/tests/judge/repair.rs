@@ -62,7 +62,7 @@ pub(super) fn undo_faults(run: &mut Run, system: &System, seed: u64) {
     }
 }
 
-/// The counterparts of the faults that a snapshot shows. It is no fault that something spare is off.
+/// The counterparts of the faults that a snapshot shows. It is not a fault that something spare is off.
 fn repairs(snapshot: &Snapshot, system: &System) -> Vec<Command> {
     let mut repairs = Vec::new();
     for cable in snapshot.cables.iter().filter(|cable| !cable.faults.is_empty()) {

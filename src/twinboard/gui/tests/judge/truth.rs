@@ -110,7 +110,7 @@ pub(super) struct Truth {
     pub may_have_lost_state: bool,
     /// The clients that have got a SUBACK since the start of the lab.
     subscribed: BTreeSet<ClientId>,
-    /// Those of them that had it when each content was first published.
+    /// The clients that had their SUBACK when each content was first published.
     interested: BTreeMap<Content, BTreeSet<ClientId>>,
     /// The client id of each connection.
     client_ids: BTreeMap<u64, ClientId>,

@@ -17,7 +17,7 @@ PINS: dict[str, int | None] = {}
 # With True, a closed contact is OK, and an open contact or a broken wire is KO.
 CLOSED_IS_OK = True
 
-# Contacts bounce, so a state changes only when the other level leads by so many readings.
+# Contacts bounce, so a state changes only when the other level leads by this many readings.
 LEAD_FOR_CHANGE = 5
 SECONDS_BETWEEN_READINGS = 0.01
 
