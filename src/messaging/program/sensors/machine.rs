@@ -310,7 +310,7 @@ impl Sensors {
                 was_used = true;
                 continue;
             }
-            let parse = if self.read_rules.is_preset {
+            let parse = if self.read_rules.null_means_unknown {
                 payload::parse
             } else {
                 payload::parse_with_failures
@@ -321,7 +321,7 @@ impl Sensors {
                 Err(why)
                     if why.lacks_keys
                         && self.topics[at].was_heard
-                        && !self.read_rules.is_preset => {}
+                        && !self.read_rules.always_reports_missing_keys => {}
                 Err(_) if kept.is_some() && self.old_publishers.may_have_sent(payload) => {}
                 Err(why) => {
                     unread.push(why);
@@ -332,7 +332,7 @@ impl Sensors {
         }
         // Missing keys are not worth a report if another sensor has used the message.
         let reason = match unread.into_iter().find(|why| !(why.lacks_keys && was_used)) {
-            Some(Unread { reason, .. }) if self.read_rules.is_preset => reason,
+            Some(Unread { reason, .. }) if self.read_rules.blames_publisher => reason,
             Some(why) => why.to_string(),
             None if was_used => return,
             None => "the program has no subscription for this topic".to_owned(),
@@ -474,7 +474,7 @@ impl Sensors {
             state.must_publish = false;
             let payload = payload::encode(topic, &self.values, |place| {
                 // Others would take null from a sensor's own board for its failure.
-                self.read_rules.is_preset || !settings.sensors[place].is_own()
+                self.read_rules.null_means_unknown || !settings.sensors[place].is_own()
             });
             if defect::is_planted(Defect::SkipsUnchangedState)
                 && state.last_payload.as_ref() == Some(&payload)

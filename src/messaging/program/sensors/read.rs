@@ -155,7 +155,11 @@ pub(super) fn preset(keys: &mut Keys, kind: &str, about: &str) -> Option<(Facts,
 
 /// What is known of the program before it runs, and the function that starts it.
 fn program(keys: &mut Keys, is_preset: bool) -> Option<(Facts, Start)> {
-    let read_rules = ReadRules { is_preset, reads_unretained: is_preset || keys.has("retain") };
+    let read_rules = if is_preset {
+        ReadRules::OF_PRESETS
+    } else {
+        ReadRules { reads_unretained: keys.has("retain"), ..ReadRules::default() }
+    };
     keys.default_qos = keys.qos()?;
     keys.default_retain = keys.take("retain").unwrap_or(true);
     let (settings, remote) = settings(keys, is_preset)?;
@@ -502,17 +506,34 @@ impl SensorTopic {
     }
 }
 
-/// Which topics a program reads, and how.
+/// Which topics a program reads, and how. The default suits sensors that the user describes, whose
+/// messages may come from any device.
 #[derive(Debug, Clone, Copy, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent rules")]
 pub(super) struct ReadRules {
-    /// A preset takes null for an unknown state, and blames a wrong message on its publisher.
-    pub is_preset: bool,
+    /// Whether null always stands for an unknown value, in what the program reads and publishes.
+    /// Otherwise, null or `nan` from a sensor's own device says that the sensor has failed.
+    pub null_means_unknown: bool,
+    /// Whether each message with none of its topic's keys is reported. Otherwise, that ends when the
+    /// topic has been heard, because a device may send only the values that have changed.
+    pub always_reports_missing_keys: bool,
+    /// Whether an unreadable message counts as its publisher's mistake. Otherwise, the report also
+    /// says which setting would read the message.
+    pub blames_publisher: bool,
     /// Whether it reads its own topics even if it does not retain them. The program's key `retain`
     /// changes only the flag, because an older retained message stays. [MQTT-3.3.1-12]
     reads_unretained: bool,
 }
 
 impl ReadRules {
+    /// The programs of the dual board exchange payloads of one fixed format.
+    const OF_PRESETS: Self = Self {
+        null_means_unknown: true,
+        always_reports_missing_keys: true,
+        blames_publisher: true,
+        reads_unretained: true,
+    };
+
     /// A board reads its own retained messages when it starts, and notices when somebody replaces them.
     pub(super) fn includes(self, topic: &SensorTopic) -> bool {
         !topic.publish || topic.retain || self.reads_unretained
