@@ -15,6 +15,7 @@ pub(super) use self::connections::unreachable::is_unreachable;
 use self::connections::{
     cluster, no_listener, one_way_peer, refused, same_client_id, service, unreachable,
 };
+pub(super) use self::duplicates::two_ways::CHECK as TWO_WAYS;
 use self::duplicates::{echo, loops, overlap, split_group, two_ways};
 use self::losses::{
     burst, default_qos, memory_only, never_queued, no_session, older_mosquitto, qos_cap,

@@ -1,5 +1,6 @@
 //! What gets worse with a fix, the words for that, and which of two fixes is the better one.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use twinboard_messaging::mqtt::Topic;
@@ -7,8 +8,24 @@ use twinboard_messaging::mqtt::Topic;
 use super::Fix;
 use super::preview::NewFindings;
 use super::worse_way::RemainingWay;
+use crate::lint::checks::TWO_WAYS;
 
-/// What gets worse with a fix, the mildest first.
+/// How bad a [`Cost`] is, the mildest first. It orders both the costs of one fix and the fixes for
+/// one finding.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum CostLevel {
+    /// It is worth a remark, but does not speak for another fix.
+    #[default]
+    Remark,
+    Detour,
+    WeakerDelivery,
+    /// A message, or the state of a bridge, may not arrive when it is needed.
+    Unreliable,
+    MayNeverArrive,
+    NoLongerArrives,
+}
+
+/// What gets worse with a fix. The order of the variants decides only within one [`CostLevel`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Cost {
     Memory,
@@ -68,6 +85,36 @@ pub(super) enum Cost {
         from: String,
         to: String,
     },
+}
+
+impl Cost {
+    fn level(&self) -> CostLevel {
+        match self {
+            Self::Memory
+            | Self::RetainedTwice
+            | Self::OneMachine
+            | Self::Bursts
+            | Self::NotRetained
+            | Self::NeedsMosquitto
+            | Self::NeedsRetain
+            | Self::NoReturn
+            | Self::NoInflightLimit => CostLevel::Remark,
+            Self::Detour { .. } => CostLevel::Detour,
+            Self::Qos2WithoutState
+            | Self::NoRule { .. }
+            | Self::WorseWay(_)
+            | Self::Duplicates
+            | Self::NotQueued => CostLevel::WeakerDelivery,
+            Self::UnreliableWay(_)
+            | Self::ConnectsLess(_)
+            | Self::NoSecondAddress(..)
+            | Self::StateStaysDown(_)
+            | Self::NoBridgeState
+            | Self::NoStateAtAll => CostLevel::Unreliable,
+            Self::BrokenWay(_) => CostLevel::MayNeverArrive,
+            Self::Renames { .. } | Self::Stops { .. } => CostLevel::NoLongerArrives,
+        }
+    }
 }
 
 impl fmt::Display for Cost {
@@ -134,6 +181,28 @@ impl fmt::Display for Cost {
     }
 }
 
+/// The costs of one fix, ordered by their levels.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Costs(BTreeSet<(CostLevel, Cost)>);
+
+impl Costs {
+    pub(super) fn add(&mut self, costs: impl IntoIterator<Item = Cost>) {
+        self.0.extend(costs.into_iter().map(|cost| (cost.level(), cost)));
+    }
+
+    pub(super) fn worst_first(&self) -> impl Iterator<Item = &Cost> {
+        self.0.iter().rev().map(|(_, cost)| cost)
+    }
+
+    pub(super) fn worst(&self) -> Option<&Cost> {
+        self.worst_first().next()
+    }
+
+    pub(super) fn contains(&self, cost: &Cost) -> bool {
+        self.worst_first().any(|known| known == cost)
+    }
+}
+
 /// How a cost begins. It is an example if other brokers than the named ones have it, too.
 pub(super) fn opening_words(is_example: bool) -> &'static str {
     if is_example { "then, for example," } else { "then" }
@@ -146,7 +215,7 @@ pub(in crate::lint) struct Rank {
     brings_serious_finding: bool,
     stopped_pairs: usize,
     brings_finding: bool,
-    drawback: u8,
+    worst_level: CostLevel,
 }
 
 impl Fix {
@@ -154,8 +223,8 @@ impl Fix {
     pub(in crate::lint) fn rank(&self) -> Rank {
         // A duplicate is a smaller harm than a message that no longer arrives.
         let NewFindings { mistakes, losses } = &self.new_findings;
-        let only_duplicates = losses.is_empty() && mistakes.iter().all(|id| *id == "two-ways");
-        let stopped_pairs = match self.costs.last() {
+        let only_duplicates = losses.is_empty() && mistakes.iter().all(|id| *id == TWO_WAYS.id);
+        let stopped_pairs = match self.costs.worst() {
             Some(Cost::Stops { pairs, .. }) => *pairs,
             _ => 0,
         };
@@ -163,43 +232,7 @@ impl Fix {
             brings_serious_finding: self.is_only_advice && !only_duplicates,
             stopped_pairs,
             brings_finding: self.is_only_advice,
-            drawback: self.drawback(),
-        }
-    }
-
-    /// How bad its worst cost is.
-    fn drawback(&self) -> u8 {
-        match self.costs.last() {
-            None
-            | Some(
-                Cost::Memory
-                | Cost::RetainedTwice
-                | Cost::OneMachine
-                | Cost::Bursts
-                | Cost::NotRetained
-                | Cost::NeedsMosquitto
-                | Cost::NeedsRetain
-                | Cost::NoReturn
-                | Cost::NoInflightLimit,
-            ) => 0,
-            Some(Cost::Detour { .. }) => 1,
-            Some(
-                Cost::Qos2WithoutState
-                | Cost::NoRule { .. }
-                | Cost::WorseWay(_)
-                | Cost::Duplicates
-                | Cost::NotQueued,
-            ) => 2,
-            Some(
-                Cost::UnreliableWay(_)
-                | Cost::ConnectsLess(_)
-                | Cost::NoSecondAddress(..)
-                | Cost::StateStaysDown(_)
-                | Cost::NoBridgeState
-                | Cost::NoStateAtAll,
-            ) => 3,
-            Some(Cost::BrokenWay(_)) => 4,
-            Some(Cost::Renames { .. } | Cost::Stops { .. }) => 5,
+            worst_level: self.costs.worst().map(Cost::level).unwrap_or_default(),
         }
     }
 }

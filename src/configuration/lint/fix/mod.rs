@@ -42,7 +42,7 @@ pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
 
 use self::arrival::Reach;
-use self::cost::Cost;
+use self::cost::{Cost, Costs};
 use self::preview::NewFindings;
 use self::safety::Risk;
 use super::Finding;
@@ -58,7 +58,7 @@ pub struct Fix {
     pub edits: Vec<Edit>,
     /// The change that each edit makes.
     changes: Vec<Change>,
-    costs: BTreeSet<Cost>,
+    costs: Costs,
     /// The routes from which it takes a way. Its costs assume that their other ways remain.
     fewer_ways: BTreeSet<Reach>,
     /// Set if it changes a broker that may have no usable folder for its store.
@@ -127,7 +127,8 @@ impl Fix {
         }
         edits.sort_by_key(|(edit, _)| (edit.file.clone(), edit.line));
         edits.dedup_by(|(edit, _), (previous, _)| edit == previous);
-        let costs = changes.iter().filter_map(|change| change.cost(system, links)).collect();
+        let mut costs = Costs::default();
+        costs.add(changes.iter().filter_map(|change| change.cost(system, links)));
         let new_session = old_session::advice(system, links, changes);
         let needs_mqtt_5 = changes.iter().any(
             |change| matches!(change, Change::Bridge(link, _) if system.needs_mqtt_5(&links[*link])),
@@ -196,13 +197,13 @@ impl Fix {
 
     /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
     pub(super) fn lowers_qos(&self) -> bool {
-        self.costs.last() == Some(&Cost::Duplicates)
+        self.costs.worst() == Some(&Cost::Duplicates)
     }
 
     /// Whether it also avoids the loss of QoS 2 messages after a cut.
     pub(super) fn cures_burst(&self) -> bool {
         matches!(
-            self.costs.last(),
+            self.costs.worst(),
             Some(Cost::NoInflightLimit | Cost::Qos2WithoutState | Cost::Duplicates)
         )
     }
@@ -224,7 +225,7 @@ impl Fix {
             let rest = if *proof == Proof::NotEnough { "; that alone is not enough" } else { "" };
             return format!("{words}{rest}{}", self.new_findings(proof).words("with that change,"));
         }
-        let costs: Vec<_> = self.costs.iter().rev().map(|cost| format!("; {cost}")).collect();
+        let costs: Vec<_> = self.costs.worst_first().map(|cost| format!("; {cost}")).collect();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
         let version = if needs_2_1 && self.needs_mqtt_5 {
             "; this needs mosquitto 2.1"

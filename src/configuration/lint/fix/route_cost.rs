@@ -41,7 +41,7 @@ impl Baseline<'_> {
         costs.extend(comparison.lost_connections());
         costs.extend(comparison.lost_second_address(&in_use));
         costs.extend(comparison.worse_ways(&fix, &connected));
-        fix.costs.extend(costs);
+        fix.costs.add(costs);
         fix
     }
 }

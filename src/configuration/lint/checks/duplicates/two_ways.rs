@@ -10,7 +10,7 @@ use crate::lint::routing::Hop;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 
-pub(in crate::lint::checks) static CHECK: Check = Check {
+pub(in crate::lint) static CHECK: Check = Check {
     id: "two-ways",
     about: "two bridges that bring the same message to a broker",
     why: "A broker cannot see that two bridges bring the same message, so its subscribers receive it twice, also \
