@@ -10,6 +10,7 @@ use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
 use twinboard::program::{ConnectionState, SensorName};
 use twinboard::system::{CableName, Command, NodeName, System};
+use twinboard::trace::Event;
 use twinboard::world::snapshot::{BridgeState, RunState};
 use twinboard::world::{RunningWorld, Snapshot, sim};
 
@@ -218,6 +219,42 @@ fn a_changed_rule_of_a_bridge_breaks_no_promise() {
     check("topic # out 2", 3, true);
     check("topic # out 2", 1, false);
     check("topic sensors/all out 2 \"\" new/", 1, true);
+}
+
+/// The facts about expired waits, after these replacements in the config file of board 1.
+fn expired_waits(replacements: &[(&str, &str)]) -> Vec<String> {
+    let system = |replacements: &[(&str, &str)]| {
+        let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+        let text = folder.files.get_mut("board1.conf").expect("a config file");
+        for (old, new) in replacements {
+            *text = text.replace(old, new);
+        }
+        let opened = folder.open("lab").expect("a valid scenario");
+        Arc::new(System::new("dual-board", opened).expect("a valid system"))
+    };
+    let mut world = sim::World::new(system(&[]), 1).expect("it can be simulated");
+    world.run_until(Duration::from_secs(5));
+    world.execute(change_to(system(replacements)));
+    let mut facts = Vec::new();
+    for entry in world.snapshot().entries.iter() {
+        if let Event::Note(text) = &entry.event
+            && text.contains("edit_wait_expired")
+        {
+            facts.push(text.clone());
+        }
+    }
+    facts
+}
+
+#[test]
+fn an_edit_records_a_wait_only_if_it_expires() {
+    let without_disk = ("persistence true", "persistence false");
+    assert_eq!(expired_waits(&[without_disk]), [""; 0]);
+
+    let refuses_bridge = ("allow_anonymous true", "allow_anonymous false");
+    let facts = expired_waits(&[without_disk, refuses_bridge]);
+    let of_bridge = r#"$fact {"edit_wait_expired":{"awaited":"bridges","timeout_ms":7000}}"#;
+    assert_eq!(facts.first().map(String::as_str), Some(of_bridge));
 }
 
 #[test]

@@ -100,6 +100,11 @@ pub enum Fact {
     ProgramEdited {
         program: NodeName,
     },
+    /// An edit has waited in vain, and goes on.
+    EditWaitExpired {
+        awaited: EditWait,
+        timeout_ms: u64,
+    },
     /// One of the user's programs has ended by itself, and not by a step of the script.
     ProgramEnded {
         program: NodeName,
@@ -121,6 +126,22 @@ pub enum Fact {
     },
     /// The final verdict was given at this point. It stands unless a command follows.
     Concluded(Conclusion),
+}
+
+/// What an edit waits for, so that it loses no message and no state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EditWait {
+    /// The messages that are under way arrive before a program ends.
+    EarlierMessages,
+    /// The bridges connect again after a broker's persistence was switched.
+    Bridges,
+    /// The other clients of that broker connect again.
+    Clients,
+    /// The restarted programs know the states of their sensors.
+    RestoredPrograms,
+    /// What these programs publish at their start arrives.
+    FirstMessages,
 }
 
 /// What the verdict must know about the configuration of a system.

@@ -157,6 +157,7 @@ impl Ledger {
             | Fact::ProgramStarted { .. }
             | Fact::ProgramEnded { .. }
             | Fact::BrokerNotStarted { .. }
+            | Fact::EditWaitExpired { .. }
             | Fact::Click { .. } => {}
         }
     }

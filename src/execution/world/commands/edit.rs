@@ -17,7 +17,7 @@ use twinboard_messaging::program::sensors::preset::is_preset;
 use twinboard_messaging::program::{ProgramState, Setup};
 
 use super::{is_program, record_request, retry_bridges, start};
-use crate::trace::fact::Fact;
+use crate::trace::fact::{EditWait, Fact};
 use crate::trace::{Connection, Endpoint, Event};
 use crate::verdict::is_quiet;
 use crate::world::backend::WorldBackend;
@@ -138,8 +138,8 @@ async fn resume_programs<W: WorldBackend>(
     if !awaited.is_empty() {
         let have_started =
             |world: &mut W| awaited.iter().all(|index| world.program_state(*index).restored);
-        wait_until(world, START_TIMEOUT, have_started).await;
-        wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
+        wait_until(world, EditWait::RestoredPrograms, have_started).await;
+        wait_until(world, EditWait::FirstMessages, is_idle).await;
     }
     result
 }
@@ -181,7 +181,7 @@ async fn wait_for_return<W: WorldBackend>(
 ) {
     let old = old.iter().filter(|it| world.cable_state(&it.cable).is_some());
     let (bridges, clients): (Vec<_>, Vec<_>) = old.partition(|it| it.dialer.as_board().is_some());
-    for (awaited, timeout) in [(bridges, BRIDGE_TIMEOUT), (clients, CLIENT_TIMEOUT)] {
+    for (awaited, wait) in [(bridges, EditWait::Bridges), (clients, EditWait::Clients)] {
         let are_back = |world: &mut W| {
             let present = ready_connections(world, boards);
             awaited.iter().all(|old| {
@@ -191,7 +191,7 @@ async fn wait_for_return<W: WorldBackend>(
             })
         };
         if !awaited.is_empty() {
-            wait_until(world, timeout, are_back).await;
+            wait_until(world, wait, are_back).await;
         }
     }
 }
@@ -213,7 +213,7 @@ async fn end_programs_with_sensors<'a, W: WorldBackend>(
             continue;
         }
         if ended.is_empty() {
-            wait_until(world, DELIVERY_TIMEOUT, is_idle).await;
+            wait_until(world, EditWait::EarlierMessages, is_idle).await;
         }
         let was_alive = world.run_state(index).is_alive();
         let was_online = runs && world.connection(index).is_online();
@@ -229,12 +229,19 @@ async fn end_programs_with_sensors<'a, W: WorldBackend>(
 }
 
 /// Waits until a condition holds at two polls in a row, because one packet can cause another
-/// a moment later. After the timeout, the windows show what is still missing.
+/// a moment later. If it does not hold at the timeout, the trace records that, and the windows show
+/// what is still missing.
 async fn wait_until<W: WorldBackend>(
     world: &mut W,
-    timeout: Duration,
+    awaited: EditWait,
     holds: impl Fn(&mut W) -> bool,
 ) {
+    let timeout = match awaited {
+        EditWait::EarlierMessages | EditWait::FirstMessages => DELIVERY_TIMEOUT,
+        EditWait::Bridges => BRIDGE_TIMEOUT,
+        EditWait::Clients => CLIENT_TIMEOUT,
+        EditWait::RestoredPrograms => START_TIMEOUT,
+    };
     let mut has_held = false;
     for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
         world.wait(POLL_INTERVAL).await;
@@ -243,6 +250,11 @@ async fn wait_until<W: WorldBackend>(
             return;
         }
         has_held = holds_now;
+    }
+    if !has_held {
+        // Unlike a note, a fact does not count for the checksum of a saved run.
+        let timeout_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
+        world.record(Fact::EditWaitExpired { awaited, timeout_ms }.into());
     }
 }
 
