@@ -134,7 +134,7 @@ impl Editor {
             return job::show_progress(ui, "Simulating failures…");
         }
         if let Some(file) = self.reading.files.get(self.chosen.file)
-            && !file.board.is_empty()
+            && file.board.is_some()
         {
             effects::show_losses(ui, system, &self.reading.losses_around(file, self.chosen.bridge));
         }

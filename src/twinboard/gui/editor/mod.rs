@@ -463,7 +463,7 @@ impl Editor {
                 _ => details::board_of(snapshot, selected).and_then(|host| {
                     let mut files = self.reading.files.iter();
                     files
-                        .position(|file| file.board == host.name.as_str())
+                        .position(|file| file.is_of_board(host.name.as_str()))
                         .map(BridgeIndex::first_in)
                 }),
             };

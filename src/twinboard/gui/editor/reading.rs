@@ -58,8 +58,8 @@ pub(crate) struct Loss {
 /// A file that can be edited: the config file of a board, or `scenario.toml`.
 #[derive(Debug, Clone)]
 pub(crate) struct File {
-    /// The name of its board; empty for `scenario.toml`.
-    pub board: String,
+    /// The name of its board; `None` for `scenario.toml`.
+    pub board: Option<String>,
     /// For each bridge, the board that it leads to.
     remotes: Vec<Option<String>>,
     /// The name in the scenario's folder.
@@ -73,9 +73,13 @@ pub(crate) struct File {
 }
 
 impl File {
+    pub(crate) fn is_of_board(&self, name: &str) -> bool {
+        self.board.as_deref() == Some(name)
+    }
+
     /// How the list of files names this one if it has no bridge.
     pub(crate) fn title_without_bridge(&self) -> String {
-        if self.name == SCENARIO_FILE {
+        if self.board.is_none() {
             format!("{} ({SCENARIO_FILE})", self.title)
         } else {
             format!("{}, no bridge", self.title)
@@ -106,7 +110,7 @@ impl Reading {
             let (Some(name), Some(conf)) = (&board.conf, conf) else { continue };
             let bridges = conf.settings.bridges.iter().zip(&conf.lines.bridges);
             files.push(File {
-                board: board.name.clone(),
+                board: Some(board.name.clone()),
                 remotes: Vec::new(),
                 name: name.clone(),
                 shown_name: text.file.clone(),
@@ -117,7 +121,7 @@ impl Reading {
             });
         }
         files.push(File {
-            board: String::new(),
+            board: None,
             remotes: Vec::new(),
             name: SCENARIO_FILE.to_owned(),
             shown_name: folder.shown_name(SCENARIO_FILE),
@@ -151,7 +155,7 @@ impl Reading {
         self.files.iter_mut().for_each(|file| file.remotes.clear());
         for link in system.links() {
             let board = &system.nodes[link.local_node].name;
-            if let Some(file) = self.files.iter_mut().find(|file| file.board == *board) {
+            if let Some(file) = self.files.iter_mut().find(|file| file.is_of_board(board)) {
                 file.remotes.push(system.remote_node(&link).map(|node| node.name.clone()));
             }
         }
@@ -170,7 +174,7 @@ impl Reading {
         let remote = file.remotes.get(bridge).and_then(Option::as_ref);
         let is_near = |Loss { row, .. }: &&Loss| match &row.failure {
             Failure::Cut(cut) => name.is_some_and(|(name, _)| name.as_str() == cut),
-            _ => row.broker == file.board || Some(&row.broker) == remote,
+            _ => file.is_of_board(&row.broker) || Some(&row.broker) == remote,
         };
         let mut near: Vec<_> = self.losses.iter().filter(is_near).collect();
         near.sort_by_key(|loss| !matches!(loss.row.failure, Failure::Cut(_)));
