@@ -1,6 +1,6 @@
 //! Works out who can reach each port of a user's broker, with which login, and which lines decide
 //! that. The answer combines the config file with the ports that the broker's container publishes.
-//! `twinboard check` shows it as a table, with one [`Reach`] in each row.
+//! `twinboard check` shows it as a table, with one [`ListenerReach`] in each row.
 
 use twinboard_messaging::broker::is_loopback;
 use twinboard_messaging::broker::transport::{Authorities, Protocol};
@@ -8,14 +8,14 @@ use twinboard_messaging::broker::transport::{Authorities, Protocol};
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};
 use super::site::{Container, Published};
 
-/// The titles of the columns of [`Reach::cells`].
+/// The titles of the columns of [`ListenerReach::cells`].
 pub const COLUMNS: [&str; 6] =
     ["port", "localhost", "containers", "network", "login", "decided by"];
 
 /// From where clients can connect to one listener, and how they log in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts about one port")]
-pub struct Reach {
+pub struct ListenerReach {
     /// If the file has no `listener` line, this is mosquitto's default, with the line 0.
     pub listener: Listener,
     /// Whether it has `protocol text`.
@@ -51,7 +51,7 @@ impl Config {
 
     /// Like [`Self::reach`], but empty if the user's files do not show the broker's listeners.
     #[doc(hidden)]
-    pub fn known_reach(&self) -> Vec<Reach> {
+    pub fn known_reach(&self) -> Vec<ListenerReach> {
         let is_made_up = self.has_unseen_main_file()
             || (self.listeners.is_empty() && self.may_have_unseen_listeners());
         if is_made_up { Vec::new() } else { self.reach() }
@@ -59,7 +59,7 @@ impl Config {
 
     /// Who can reach each listener.
     #[doc(hidden)]
-    pub fn reach(&self) -> Vec<Reach> {
+    pub fn reach(&self) -> Vec<ListenerReach> {
         let mut listeners = self.listeners.clone();
         if listeners.is_empty() {
             listeners.push(Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
@@ -72,7 +72,7 @@ impl Config {
             .collect()
     }
 
-    fn reach_of(&self, listener: Listener, is_text: bool) -> Reach {
+    fn reach_of(&self, listener: Listener, is_text: bool) -> ListenerReach {
         let is_open = listener.bind_address.as_deref().is_none_or(|host| !is_loopback(host));
         let ports = self.container().into_iter().flat_map(|container| &container.ports);
         let published = ports
@@ -82,7 +82,7 @@ impl Config {
         let has_network_address =
             self.container().is_none_or(|container| container.is_in_the_network);
         let is_published_to_network = published.as_ref().is_some_and(|ports| !ports.is_local);
-        Reach {
+        ListenerReach {
             from_machine: self.container().is_none() || (is_open && published.is_some()),
             from_containers: is_open,
             from_network: is_open && (has_network_address || is_published_to_network),
@@ -153,7 +153,7 @@ impl Config {
     }
 }
 
-impl Reach {
+impl ListenerReach {
     /// How a compose file publishes the port, such as ` (1884:1883)`; empty if that changes nothing.
     pub(crate) fn mapping(&self) -> String {
         let port = self.listener.port;

@@ -10,7 +10,7 @@ use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::text::{counted, joined, listed};
 
 use super::mosquitto::Config;
-use super::reach::{Login, Reach};
+use super::reach::{ListenerReach, Login};
 
 /// How many users a message names.
 const MAX_USERS: usize = 8;
@@ -32,7 +32,7 @@ impl Config {
     }
 
     /// The restrictions that single options set for a port. Each text ends with its option.
-    fn option_restrictions(&self, reach: &Reach) -> Vec<String> {
+    fn option_restrictions(&self, reach: &ListenerReach) -> Vec<String> {
         let limits =
             self.settings.limits_by_port.get(&reach.listener.port).unwrap_or(&self.settings.limits);
         let mut found = Vec::new();
@@ -109,7 +109,7 @@ impl Config {
     }
 
     /// What is surprising about the ACL of a port. With a security plugin, the rights are unknown.
-    fn acl_restriction(&self, reach: &Reach) -> Option<String> {
+    fn acl_restriction(&self, reach: &ListenerReach) -> Option<String> {
         if self.has_security_plugin() {
             return None;
         }

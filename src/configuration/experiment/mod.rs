@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! settings of a broker, or of a bridge's two brokers --.
-//! probes: a retained message, 50 queued, 2 in flight --+--> Net ---> Outcome, with its Cause
+//! probes: a retained message, 50 queued, 2 in flight --+--> Net ---> Outcome, with its LossCause
 //! one Failure -----------------------------------------'
 //! ```
 //!
@@ -18,5 +18,5 @@ mod probes;
 
 pub use failure::Failure;
 pub(crate) use outcome::Retained;
-pub use outcome::{Cause, InFlight, Outcome, QUEUED};
+pub use outcome::{InFlight, LossCause, Outcome, QUEUED};
 pub(crate) use probes::{Ending, Way, of_bridge, of_broker, rule_back, stand_in};

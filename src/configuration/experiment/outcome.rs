@@ -18,7 +18,7 @@ pub struct Outcome {
     /// None if the failure is that of a broker.
     pub in_flight: Option<InFlight>,
     /// Why messages are lost.
-    pub cause: Option<Cause>,
+    pub cause: Option<LossCause>,
 }
 
 /// What became of the retained test message.
@@ -40,7 +40,7 @@ pub enum InFlight {
 
 /// Why messages were lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
+pub enum LossCause {
     NoPersistence,
     /// Mosquitto saves its state only from time to time.
     NotSavedYet,
@@ -107,7 +107,7 @@ impl fmt::Display for InFlight {
     }
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for LossCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NoPersistence => "the broker saves nothing to disk",

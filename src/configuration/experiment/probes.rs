@@ -19,7 +19,7 @@ use twinboard_messaging::mqtt::{
 };
 
 use super::net::{Net, Target};
-use super::{Cause, InFlight, Outcome, QUEUED, Retained};
+use super::{InFlight, LossCause, Outcome, QUEUED, Retained};
 
 const TOPIC: &str = "t";
 /// The indexes of a bridge's two brokers in its [`Net`].
@@ -66,7 +66,10 @@ pub(crate) struct Way {
 impl Way {
     /// Whether messages are queued during the cut at all. Some of them may be dropped later.
     pub(crate) fn queues(&self) -> bool {
-        !matches!(self.outcome.cause, Some(Cause::Qos0 | Cause::ServiceQos0 | Cause::CleanSession))
+        !matches!(
+            self.outcome.cause,
+            Some(LossCause::Qos0 | LossCause::ServiceQos0 | LossCause::CleanSession)
+        )
     }
 }
 
@@ -228,10 +231,10 @@ fn retained(net: &Net, site: usize) -> Option<bytes::Bytes> {
 }
 
 /// Why the first message was dropped, if a broker has reported that.
-fn first_drop(net: &Net) -> Option<Cause> {
+fn first_drop(net: &Net) -> Option<LossCause> {
     net.events.iter().find_map(|(_, event)| match event {
-        Event::Dropped { reason: DropReason::Away, .. } => Some(Cause::Qos0),
-        Event::Dropped { reason, .. } => Some(Cause::Dropped(*reason)),
+        Event::Dropped { reason: DropReason::Away, .. } => Some(LossCause::Qos0),
+        Event::Dropped { reason, .. } => Some(LossCause::Dropped(*reason)),
         _ => None,
     })
 }
@@ -273,9 +276,9 @@ fn restart(settings: &Settings, ending: Ending) -> Outcome {
     let cause = match ending {
         // The restart itself has lost nothing: any missing message was dropped before it.
         _ if lost <= dropped && retained != Some(Retained::Lost) => first_drop(&net),
-        _ if !settings.persistence => Some(Cause::NoPersistence),
-        Ending::StoreRemoved => Some(Cause::EmptyStore),
-        Ending::Stop | Ending::Kill => Some(Cause::NotSavedYet),
+        _ if !settings.persistence => Some(LossCause::NoPersistence),
+        Ending::StoreRemoved => Some(LossCause::EmptyStore),
+        Ending::Stop | Ending::Kill => Some(LossCause::NotSavedYet),
     };
     Outcome { lost, retained, in_flight: None, cause }
 }
@@ -360,13 +363,13 @@ fn cut([local, remote]: &[Settings; 2], direction: Direction, qos: QoS) -> Optio
     let unqueued = if sender == REMOTE
         && service.is_some_and(|service| service.max_qos() == QoS::AtMostOnce)
     {
-        Cause::ServiceQos0
+        LossCause::ServiceQos0
     } else if qos.min(best_qos) == QoS::AtMostOnce {
-        Cause::Qos0
+        LossCause::Qos0
     } else {
-        Cause::CleanSession
+        LossCause::CleanSession
     };
-    let dropped = first_drop(&queued).filter(|cause| *cause != Cause::Qos0);
+    let dropped = first_drop(&queued).filter(|cause| *cause != LossCause::Qos0);
     let in_flight =
         fate_in_flight(&connected, sender, receiver, &message("flying", best_qos, false));
     let with_qos_0 =

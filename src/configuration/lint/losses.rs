@@ -19,7 +19,7 @@ use crate::conf::mosquitto::Config;
 use crate::conf::scenario::StepTarget;
 use crate::conf::site::{Effect, Image, Location, Store, StoreFault};
 use crate::experiment::{
-    Cause, Ending, Failure, InFlight, Outcome, Retained, Way, of_bridge, of_broker, rule_back,
+    Ending, Failure, InFlight, LossCause, Outcome, Retained, Way, of_bridge, of_broker, rule_back,
 };
 
 /// The outcomes for a whole system: its brokers, then its bridges. Brokers that cannot be simulated
@@ -95,13 +95,13 @@ impl Row {
     /// Whether the failure loses only what the broker has not saved yet. How often to save is the
     /// owner's choice.
     pub(crate) fn is_trade_off(&self) -> bool {
-        self.outcome.is_some_and(|outcome| outcome.cause == Some(Cause::NotSavedYet))
+        self.outcome.is_some_and(|outcome| outcome.cause == Some(LossCause::NotSavedYet))
     }
 
     /// Why queued messages are lost, or else the one in flight.
-    fn cause(&self) -> Option<Cause> {
+    fn cause(&self) -> Option<LossCause> {
         // A bridge that keeps its queue also repeats each unacknowledged message of a higher QoS.
-        if self.loses_only_in_flight() { Some(Cause::Qos0) } else { self.outcome?.cause }
+        if self.loses_only_in_flight() { Some(LossCause::Qos0) } else { self.outcome?.cause }
     }
 
     fn loses_only_in_flight(&self) -> bool {
@@ -112,10 +112,12 @@ impl Row {
     /// The check that reports the same loss with `--losses`.
     pub fn check_id(&self) -> Option<&'static str> {
         Some(match self.cause()? {
-            Cause::NoPersistence | Cause::NotSavedYet | Cause::EmptyStore => "memory-only",
-            Cause::Qos0 | Cause::ServiceQos0 => "default-qos",
-            Cause::CleanSession => "no-session",
-            Cause::Dropped(_) => "burst",
+            LossCause::NoPersistence | LossCause::NotSavedYet | LossCause::EmptyStore => {
+                "memory-only"
+            }
+            LossCause::Qos0 | LossCause::ServiceQos0 => "default-qos",
+            LossCause::CleanSession => "no-session",
+            LossCause::Dropped(_) => "burst",
         })
     }
 }
@@ -257,7 +259,7 @@ impl<'a> Losses<'a> {
     fn advice_for_cause(
         &self,
         row: &Row,
-        cause: Cause,
+        cause: LossCause,
         advised: &Advised,
         prove: impl Fn(&Fix) -> Proof,
     ) -> Advice {
@@ -272,7 +274,7 @@ impl<'a> Losses<'a> {
         let Some(fix) = self.verified_fix(row, cause) else {
             return Advice { cause: why, remedy: None };
         };
-        let second_cause = if cause == Cause::CleanSession && fix.cures_burst() {
+        let second_cause = if cause == LossCause::CleanSession && fix.cures_burst() {
             ", and with one it would still lose some QoS 2 messages after a cut"
         } else {
             ""
@@ -290,7 +292,7 @@ impl<'a> Losses<'a> {
     }
 
     /// The advice for a loss that no line of a config file prevents.
-    fn advice_without_fix(&self, row: &Row, cause: Cause) -> Option<Advice> {
+    fn advice_without_fix(&self, row: &Row, cause: LossCause) -> Option<Advice> {
         if let Some(advice) = self.missing_volume(row, cause) {
             return Some(advice);
         }
@@ -312,9 +314,9 @@ impl<'a> Losses<'a> {
     fn guess(&self, row: &Row) -> Option<String> {
         let Subject::Bridge { link, ways } = &row.subject else { return None };
         let link = &self.previews.links[*link];
-        let is_by_limit = matches!(row.outcome?.cause, Some(Cause::Dropped(_)));
+        let is_by_limit = matches!(row.outcome?.cause, Some(LossCause::Dropped(_)));
         if link.remote_node.is_none()
-            && row.outcome?.cause == Some(Cause::Dropped(DropReason::InFlight))
+            && row.outcome?.cause == Some(LossCause::Dropped(DropReason::InFlight))
         {
             return Some("the remote broker is mosquitto with its default limit".to_owned());
         }
@@ -330,7 +332,7 @@ impl<'a> Losses<'a> {
         let of = |node: usize, effect| self.system.nodes[node].conf.site()?.script(effect);
         match row.subject {
             Subject::Broker { node, .. } => {
-                let depends_on_folder = row.outcome?.cause == Some(Cause::EmptyStore);
+                let depends_on_folder = row.outcome?.cause == Some(LossCause::EmptyStore);
                 of(node, if depends_on_folder { Effect::MovesStore } else { Effect::ChangesConfig })
             }
             Subject::Bridge { link, .. } => {
@@ -363,10 +365,10 @@ impl<'a> Losses<'a> {
 
     /// The cause of a loss at a broker that has a persistence plugin, whose options are not
     /// simulated.
-    fn plugin_cause(&self, row: &Row, cause: Cause) -> Option<String> {
+    fn plugin_cause(&self, row: &Row, cause: LossCause) -> Option<String> {
         let Subject::Broker { node, .. } = row.subject else { return None };
         let conf = &self.system.nodes[node].conf;
-        if cause != Cause::NoPersistence || !conf.settings.limits.like_mosquitto {
+        if cause != LossCause::NoPersistence || !conf.settings.limits.like_mosquitto {
             return None;
         }
         let (file, line) = conf.at(conf.persistence_plugin_line()?);
@@ -374,7 +376,7 @@ impl<'a> Losses<'a> {
     }
 
     /// The advice for a container that does not keep its store, if the compose file has to change.
-    fn missing_volume(&self, row: &Row, cause: Cause) -> Option<Advice> {
+    fn missing_volume(&self, row: &Row, cause: LossCause) -> Option<Advice> {
         let Subject::Broker { node, .. } = row.subject else { return None };
         let conf = &self.system.nodes[node].conf;
         let site = conf.site()?;
@@ -393,7 +395,7 @@ impl<'a> Losses<'a> {
 
                 Some(first + &fault.advice(Some(container), &conf.lines).words)
             }
-            (None, _) if cause != Cause::EmptyStore => None,
+            (None, _) if cause != LossCause::EmptyStore => None,
             (None, Some(folder))
                 if conf.image() == Some(Image::V1) && !folder.to_string_lossy().ends_with('/') =>
             {
@@ -424,7 +426,7 @@ impl<'a> Losses<'a> {
     }
 
     /// The best of the changes after which the experiment loses no queued message.
-    fn verified_fix(&self, row: &Row, cause: Cause) -> Option<Fix> {
+    fn verified_fix(&self, row: &Row, cause: LossCause) -> Option<Fix> {
         let proposals = match &row.subject {
             Subject::Broker { node, .. } => proposals::for_broker(self.system, *node, cause),
             Subject::Bridge { link, ways } => {

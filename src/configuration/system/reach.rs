@@ -12,7 +12,7 @@ use crate::conf::Engine;
 
 /// One way out of the lab or into it, with the settings that decide what passes.
 #[derive(PartialEq)]
-enum Reach<'a> {
+enum Exposure<'a> {
     Bridge(&'a BridgeSettings),
     Program(&'a Program),
     Address(&'a Address),
@@ -26,50 +26,50 @@ impl System {
     /// Whether this system has a way out or in that `other` lacks, or has with other settings.
     #[doc(hidden)]
     pub fn reaches_further_than(&self, other: &Self) -> bool {
-        let known = other.reach();
-        self.reach().iter().any(|reach| !known.contains(reach))
+        let known = other.exposures();
+        self.exposures().iter().any(|exposure| !known.contains(exposure))
     }
 
-    fn reach(&self) -> Vec<(&NodeName, Reach<'_>)> {
+    fn exposures(&self) -> Vec<(&NodeName, Exposure<'_>)> {
         let mut all = Vec::new();
         for node in self.hosts.iter().flat_map(|host| &host.nodes) {
-            let mut found = Vec::from_iter(node.code().map(Reach::Code));
+            let mut found = Vec::from_iter(node.code().map(Exposure::Code));
             match &node.role {
-                Role::Broker(broker) => found.extend(self.reach_of_broker(broker)),
+                Role::Broker(broker) => found.extend(self.exposures_of_broker(broker)),
                 Role::Program(program) if self.remote_targets(program).is_empty() => {}
-                Role::Program(program) => found.push(Reach::Program(program)),
+                Role::Program(program) => found.push(Exposure::Program(program)),
                 Role::Balancer(balancer) => {
                     let addresses = balancer.http.into_iter().chain([balancer.listen]);
                     let open = addresses.filter(|address| !address.ip().is_loopback());
-                    found.extend(open.map(|address| Reach::Listener(address, None)));
+                    found.extend(open.map(|address| Exposure::Listener(address, None)));
                 }
             }
-            all.extend(found.into_iter().map(|reach| (&node.name, reach)));
+            all.extend(found.into_iter().map(|exposure| (&node.name, exposure)));
         }
         all
     }
 
-    fn reach_of_broker<'a>(&self, broker: &'a Broker) -> Vec<Reach<'a>> {
+    fn exposures_of_broker<'a>(&self, broker: &'a Broker) -> Vec<Exposure<'a>> {
         if let Engine::Remote(address) = &broker.engine {
-            return vec![Reach::Address(address)];
+            return vec![Exposure::Address(address)];
         }
         let settings = &broker.settings;
         let mut found = Vec::new();
         for (index, address) in broker.listen.iter().enumerate() {
             if !address.ip().is_loopback() {
-                found.push(Reach::Listener(*address, broker.transports.get(index)));
-                found.push(Reach::Access(&settings.access));
+                found.push(Exposure::Listener(*address, broker.transports.get(index)));
+                found.push(Exposure::Access(&settings.access));
             }
         }
         for bridge in &settings.bridges {
             if bridge.addresses.iter().any(|address| self.is_outside(address)) {
-                found.push(Reach::Bridge(bridge));
+                found.push(Exposure::Bridge(bridge));
             }
         }
         if let Some(standby) = &settings.standby
             && self.is_outside(&standby.other)
         {
-            found.push(Reach::Address(&standby.other));
+            found.push(Exposure::Address(&standby.other));
         }
         found
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use twinboard_configuration::conf::scenario::builder::{NewBoard, NewProgram, ScenarioBuilder};
 use twinboard_configuration::conf::scenario::{Condition, SCENARIO_FILE, StepAction, StepTarget};
-use twinboard_configuration::experiment::{Cause, Failure, QUEUED};
+use twinboard_configuration::experiment::{Failure, LossCause, QUEUED};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
 use twinboard_messaging::program::count::{COUNTER, TALLY};
@@ -30,7 +30,7 @@ fn lost(
     from: usize,
     to: usize,
     failure: &Failure,
-) -> (usize, usize, Option<Cause>) {
+) -> (usize, usize, Option<LossCause>) {
     let mut boards = [NewBoard::new("a"), NewBoard::new("b")];
     boards[from]
         .programs
@@ -94,11 +94,11 @@ fn a_broker_loses_the_same_in_a_world() {
     let saves = "persistence true";
     let at_once = "persistence true\nautosave_on_changes true\nautosave_interval 1";
     for (lines, like_mosquitto, failure, lost_count, cause) in [
-        ("", MOSQUITTO, &restart, 50, Some(Cause::NoPersistence)),
-        ("", TWINBOARD, &kill, 50, Some(Cause::NoPersistence)),
+        ("", MOSQUITTO, &restart, 50, Some(LossCause::NoPersistence)),
+        ("", TWINBOARD, &kill, 50, Some(LossCause::NoPersistence)),
         (saves, MOSQUITTO, &restart, 0, None),
-        (saves, MOSQUITTO, &kill, 50, Some(Cause::NotSavedYet)),
-        (saves, MOSQUITTO, &Failure::PowerLoss("a".to_owned()), 50, Some(Cause::NotSavedYet)),
+        (saves, MOSQUITTO, &kill, 50, Some(LossCause::NotSavedYet)),
+        (saves, MOSQUITTO, &Failure::PowerLoss("a".to_owned()), 50, Some(LossCause::NotSavedYet)),
         (saves, TWINBOARD, &kill, 0, None),
         (at_once, MOSQUITTO, &kill, 0, None),
     ] {
@@ -117,7 +117,7 @@ fn a_bridge_loses_the_same_in_a_world() {
     let into = (BROKER_B, BROKER_A);
     for (lines, like_mosquitto, (from, to), lost_count, cause) in [
         ("topic count out 2", TWINBOARD, out, 0, None),
-        ("topic count out 2", MOSQUITTO, out, 2, Some(Cause::Dropped(InFlight))),
+        ("topic count out 2", MOSQUITTO, out, 2, Some(LossCause::Dropped(InFlight))),
         ("topic count out 2\nnotifications false", MOSQUITTO, out, 0, None),
         ("topic count out 1", MOSQUITTO, out, 0, None),
         (
@@ -125,17 +125,17 @@ fn a_bridge_loses_the_same_in_a_world() {
             MOSQUITTO,
             out,
             40,
-            Some(Cause::Dropped(QueueFull)),
+            Some(LossCause::Dropped(QueueFull)),
         ),
-        ("topic count out 0", MOSQUITTO, out, 50, Some(Cause::Qos0)),
+        ("topic count out 0", MOSQUITTO, out, 50, Some(LossCause::Qos0)),
         ("topic count in 2", MOSQUITTO, into, 0, None),
-        ("topic count in 1\ncleansession true", MOSQUITTO, into, 50, Some(Cause::CleanSession)),
+        ("topic count in 1\ncleansession true", MOSQUITTO, into, 50, Some(LossCause::CleanSession)),
         (
             "topic count in 1\nbridge_protocol_version mqttv50",
             MOSQUITTO,
             into,
             50,
-            Some(Cause::CleanSession),
+            Some(LossCause::CleanSession),
         ),
     ] {
         let bridge = format!("connection up\naddress localhost:2\nrestart_timeout 5\n{lines}");

@@ -77,7 +77,7 @@ use self::routing::subscribers::Subscribers;
 use self::routing::topic_tree::Tree;
 use self::sessions::table::Sessions;
 use self::settings::differences::Difference;
-use self::storage::journal::Journal;
+use self::storage::commit_buffer::CommitBuffer;
 use self::timers::{Timer, Timers};
 use crate::mqtt::{Packet, Reason};
 use crate::random::Random;
@@ -113,7 +113,7 @@ pub struct Broker {
     /// Outputs of the input that is being handled.
     outputs: Vec<Output>,
     /// The state changes that wait for the store.
-    journal: Journal,
+    commits: CommitBuffer,
     /// Since when [`MAX_UNCOMMITTED`] records or more wait for the store.
     store_overloaded_since: Option<Duration>,
     /// Its order is never used. A sorted map would be slower with many connections.
@@ -193,7 +193,7 @@ impl Broker {
             Input::Node { name, address } => self.node_found(&name, address),
             Input::Committed { number } => self.committed(number),
             Input::StoreFails { reason } => {
-                if self.journal.set_commit_error(reason.clone()) {
+                if self.commits.set_commit_error(reason.clone()) {
                     self.emit_event(Event::StoreFails { reason });
                     self.flow.mark_ready();
                 }
@@ -203,11 +203,11 @@ impl Broker {
                 self.counters.bytes += Traffic { received: received_bytes, sent: sent_bytes };
             }
             Input::DeadlineReached => {
-                self.journal.flush_lazy_records();
+                self.commits.flush_lazy_records();
                 self.run_due_timers();
             }
             Input::Shutdown => {
-                self.journal.flush_lazy_records();
+                self.commits.flush_lazy_records();
                 self.shut_down();
             }
         }
@@ -243,10 +243,10 @@ impl Broker {
         let Autosave { interval, on_changes } = self.settings.autosave;
         let counts_changes =
             self.settings.limits.has(Difference::RareSaves) && on_changes && interval > 0;
-        if counts_changes && self.journal.unsaved() >= interval as usize {
-            self.journal.save();
+        if counts_changes && self.commits.unsaved() >= interval as usize {
+            self.commits.save();
         }
-        if self.journal.waiting() >= MAX_UNCOMMITTED {
+        if self.commits.waiting() >= MAX_UNCOMMITTED {
             self.store_overloaded_since.get_or_insert(self.now);
         }
         if outputs.is_empty() {
@@ -275,7 +275,7 @@ impl Broker {
                 connection.last_received += paused_for;
             }
         }
-        self.journal.take()
+        self.commits.take()
     }
 
     /// Whether so many records wait that the caller must not read connections until it has taken
@@ -353,7 +353,7 @@ impl Broker {
             Some(reason) => Event::StoreFails { reason: reason.clone() },
             None => Event::StoreWorks,
         };
-        if self.journal.set_full(reason) {
+        if self.commits.set_full(reason) {
             self.emit_event(event);
             self.flow.mark_ready();
         }
@@ -379,7 +379,7 @@ impl Broker {
                 Timer::Congested(key) => self.check_congested(key),
                 Timer::Retained => {
                     self.retained_timer_at = None;
-                    self.retained.expire(self.now, &mut self.journal);
+                    self.retained.expire(self.now, &mut self.commits);
                     self.forget_deletions();
                     self.set_retained_timer();
                 }
@@ -394,7 +394,7 @@ impl Broker {
                 Timer::Joined => {}
                 Timer::Statistics => self.publish_statistics(),
                 Timer::Autosave => {
-                    self.journal.save();
+                    self.commits.save();
                     self.plan_autosave();
                 }
             }

@@ -1,7 +1,7 @@
 //! Starts a broker from what its store has kept: restores the retained messages and the sessions,
 //! restarts their timers, and makes the bridges that the settings name.
 //!
-//! The store has each message once, and sessions refer to it by its number. The journal counts
+//! The store has each message once, and sessions refer to it by its number. The commit buffer counts
 //! these references, so each is counted again here.
 
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use super::sessions::queue::Outgoing;
 use super::sessions::session::{Session, WILL_WAIT, Will};
 use super::settings::differences::Difference;
 use super::settings::{Autosave, Settings, StartType};
+use super::storage::commit_buffer::CommitBuffer;
 use super::storage::durable::{MessageId, Record, SessionKind, StoredDelivery, StoredState};
-use super::storage::journal::Journal;
 use super::storage::numbered::NumberedMessage;
 use super::timers::Timer;
 use crate::broker::reasons::Ending;
@@ -45,7 +45,10 @@ impl Broker {
         let settings = Arc::new(with_known_nodes(settings, stored));
         let mut broker = Self {
             now,
-            journal: Journal::new(settings.persistence, settings.limits.has(Difference::RareSaves)),
+            commits: CommitBuffer::new(
+                settings.persistence,
+                settings.limits.has(Difference::RareSaves),
+            ),
             next_message: MessageId::first(stored.role.start_count).0,
             sys: Sys::new(now),
             clients_return_until: now + CLIENTS_RETURN_WITHIN,
@@ -87,7 +90,7 @@ impl Broker {
         for retained in stored.retained.values() {
             let numbered = stored_message(stored, retained.id);
             let origin = retained.origin.clone();
-            self.journal.restore_ref(&numbered);
+            self.commits.restore_ref(&numbered);
             self.note_version(&numbered.message.properties);
             if self.settings.trace {
                 let message = TopicMessage::new(&numbered.message, None, origin.clone());
@@ -104,18 +107,18 @@ impl Broker {
         for (client, session) in &stored.sessions {
             let bridge = self.bridge_of(client);
             for delivery in session.deliveries.values() {
-                self.journal.restore_ref(&numbered(delivery.id));
+                self.commits.restore_ref(&numbered(delivery.id));
             }
             let message_of = |delivery: &StoredDelivery| numbered(delivery.id);
             let outgoing = Outgoing::restore(session, message_of);
             let will = session.will.map(|stored| Will { numbered: numbered(stored.id), stored });
             if let Some(will) = &will {
-                self.journal.restore_ref(&will.numbered);
+                self.commits.restore_ref(&will.numbered);
             }
             let mut restored = Session::restore(client.clone(), bridge, session, outgoing, will);
             for (id, digest) in &session.received {
                 if let Some(numbered) = held.get_mut(digest).and_then(Vec::pop) {
-                    self.journal.restore_ref(&numbered);
+                    self.commits.restore_ref(&numbered);
                     restored.held.insert(*id, numbered);
                 }
             }
@@ -159,7 +162,7 @@ impl Broker {
         let session = &mut self.sessions[key];
         if self.settings.limits.has(Difference::RareSaves) {
             // Mosquitto does not save wills.
-            session.set_will(None, &mut self.journal);
+            session.set_will(None, &mut self.commits);
         }
         if session.ends_at.is_none() {
             // Other brokers may now send all that they have kept, so the queue gets more room.
@@ -169,10 +172,10 @@ impl Broker {
             // first.
             let least = if session.will.is_some() { now + WILL_WAIT } else { now };
             let ends_at = expiry.end_from(now).map(|at| at.max(least));
-            session.set_expiry(expiry, ends_at, &mut self.journal);
+            session.set_expiry(expiry, ends_at, &mut self.commits);
         }
         if let Some(will) = session.will.clone().filter(|will| will.stored.due.is_none()) {
-            session.set_will(Some(will.due_from(now, WILL_WAIT)), &mut self.journal);
+            session.set_will(Some(will.due_from(now, WILL_WAIT)), &mut self.commits);
             session.will_awaits_client = true;
         }
         self.set_session_timer(key);
@@ -218,7 +221,7 @@ impl Broker {
         let session = self.sessions.find(&client).unwrap_or_else(|| {
             if persistent {
                 let client = client.clone();
-                self.journal.record(Record::OpenSession { client, kind: SessionKind::Bridge });
+                self.commits.record(Record::OpenSession { client, kind: SessionKind::Bridge });
             }
             self.sessions.add(Session::new(client, persistent, Some(number)))
         });

@@ -1,13 +1,13 @@
 //! Saves several files as one change: after an error or a kill, all are old or all are new.
 //!
-//! The *journal* is a file that lists the targets, and shows that all texts are
+//! The *target list* is a file that names the files to replace, and shows that all texts are
 //! [staged].
 //!
 //! ```text
-//! stage each new text ---> write the journal ---> replace each file ---> remove the journal
+//! stage each new text ---> write the target list ---> replace each file ---> remove the list
 //! ```
 //!
-//! After an error, the files that were replaced get their old bytes back. After a kill, the journal
+//! After an error, the files that were replaced get their old bytes back. After a kill, the target list
 //! stays: the staged texts then count, and the next change puts them in place. A file that somebody
 //! has edited since then keeps that edit.
 
@@ -26,7 +26,7 @@ use crate::conf::text_file;
 
 /// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the
 /// file is new.
-const JOURNAL: &str = ".twinboard-saving";
+const TARGET_LIST: &str = ".twinboard-saving";
 
 /// Texts by their paths.
 pub type Contents = BTreeMap<PathBuf, String>;
@@ -34,7 +34,7 @@ pub type Contents = BTreeMap<PathBuf, String>;
 /// A change of files from their `old` texts to `new` ones.
 #[derive(Debug, Clone)]
 pub struct Transaction {
-    /// The folder for the journal. Relative paths begin here.
+    /// The folder for the target list. Relative paths begin here.
     pub folder: PathBuf,
     /// What the disk is thought to have. Files that are only here are removed.
     pub old: Contents,
@@ -115,15 +115,15 @@ impl Transaction {
     /// In words, with the file that cannot be written.
     pub fn write(&self) -> Result<(), String> {
         finish(&self.folder)?;
-        let journal = self.folder.join(JOURNAL);
+        let target_list = self.folder.join(TARGET_LIST);
         let mut steps = Vec::new();
         let written = self.stage(&mut steps).and_then(|()| commit_or_undo(&steps));
         for step in &steps {
             staged::discard(&step.file);
         }
-        staged::discard(&journal);
-        // A journal without staged files has no effect.
-        drop(fs::remove_file(journal));
+        staged::discard(&target_list);
+        // A target list without staged files has no effect.
+        drop(fs::remove_file(target_list));
         written?;
         self.remove_obsolete_files();
         Ok(())
@@ -142,7 +142,7 @@ impl Transaction {
         }
     }
 
-    /// Stages the new texts, and writes the journal. `steps` gets each file that may have a staged
+    /// Stages the new texts, and writes the target list. `steps` gets each file that may have a staged
     /// text.
     fn stage(&self, steps: &mut Vec<Step>) -> Result<(), String> {
         for (path, text) in self.changed() {
@@ -166,11 +166,11 @@ impl Transaction {
                 )
             })?;
         }
-        self.write_journal(steps)
+        self.write_target_list(steps)
     }
 
-    fn write_journal(&self, steps: &[Step]) -> Result<(), String> {
-        let journal = self.folder.join(JOURNAL);
+    fn write_target_list(&self, steps: &[Step]) -> Result<(), String> {
+        let target_list = self.folder.join(TARGET_LIST);
         let folder = real(&self.folder);
         let entries = steps.iter().map(|Step { file, old }| {
             (
@@ -179,9 +179,9 @@ impl Transaction {
             )
         });
         let text = serde_json::to_vec(&entries.collect::<BTreeMap<_, _>>()).expect("texts as keys");
-        staged::write(&journal, &text, Mode::Unchanged)
-            .and_then(|()| staged::commit(&journal))
-            .map_err(|why| failed(&journal, &why))
+        staged::write(&target_list, &text, Mode::Unchanged)
+            .and_then(|()| staged::commit(&target_list))
+            .map_err(|why| failed(&target_list, &why))
     }
 
     /// A file that Twinboard makes becomes private with its first secret. The user's own files keep
@@ -234,7 +234,7 @@ fn undo(steps: &[Step]) -> bool {
 /// In words, with the file that cannot be written.
 pub fn finish(folder: &Path) -> Result<Vec<PathBuf>, String> {
     let mut finished = Vec::new();
-    for JournalEntry { file, is_pending } in read_journal(folder) {
+    for ListedTarget { file, is_pending } in read_target_list(folder) {
         if is_pending {
             staged::commit(&file).map_err(|why| failed(&file, &why))?;
             finished.push(file);
@@ -242,34 +242,34 @@ pub fn finish(folder: &Path) -> Result<Vec<PathBuf>, String> {
             staged::discard(&file);
         }
     }
-    drop(fs::remove_file(folder.join(JOURNAL)));
+    drop(fs::remove_file(folder.join(TARGET_LIST)));
     Ok(finished)
 }
 
 /// Where the text of a file is, also if a change in `folder` was interrupted.
 pub(crate) fn current(folder: &Path, file: &Path) -> PathBuf {
     let is_pending =
-        read_journal(folder).iter().any(|entry| entry.is_pending && entry.file == real(file));
+        read_target_list(folder).iter().any(|entry| entry.is_pending && entry.file == real(file));
     if is_pending { staged::path(&real(file)) } else { file.to_owned() }
 }
 
 /// A file of an interrupted change.
-struct JournalEntry {
+struct ListedTarget {
     file: PathBuf,
     /// Whether its staged text is still to replace it.
     is_pending: bool,
 }
 
-/// The files in the journal of a folder; none unless a change there was interrupted.
-fn read_journal(folder: &Path) -> Vec<JournalEntry> {
-    let journal = folder.join(JOURNAL);
-    if !journal.is_file() {
+/// The files in the target list of a folder; none unless a change there was interrupted.
+fn read_target_list(folder: &Path) -> Vec<ListedTarget> {
+    let target_list = folder.join(TARGET_LIST);
+    if !target_list.is_file() {
         return Vec::new();
     }
-    let Ok(text) = text_file::read(&journal) else { return Vec::new() };
+    let Ok(text) = text_file::read(&target_list) else { return Vec::new() };
     let entry = |file: PathBuf, is_untouched: bool| {
         let is_pending = is_untouched && staged::path(&file).is_file() && !is_read_only(&file);
-        JournalEntry { file, is_pending }
+        ListedTarget { file, is_pending }
     };
     if let Ok(digests) = serde_json::from_str::<BTreeMap<PathBuf, Option<String>>>(&text) {
         let all = digests.into_iter().map(|(path, old)| {
@@ -282,7 +282,7 @@ fn read_journal(folder: &Path) -> Vec<JournalEntry> {
     // An older release wrote only a path in each line, so only the times show a later edit.
     let modified = |file: &Path| file.metadata().and_then(|metadata| metadata.modified()).ok();
     let files = text.lines().map(Path::new);
-    files.map(|file| entry(file.to_owned(), modified(file) < modified(&journal))).collect()
+    files.map(|file| entry(file.to_owned(), modified(file) < modified(&target_list))).collect()
 }
 
 /// The path with all links followed, also for a file that does not exist yet. A link stays one: the

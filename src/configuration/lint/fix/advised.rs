@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::arrival::Reach;
+use super::arrival::ReachedBroker;
 use super::{Change, Edit, Fix};
 use crate::lint::system::Link;
 use crate::lint::{Finding, Severity};
@@ -31,7 +31,7 @@ struct LineAdvice {
 struct RemovedWays {
     finding_id: &'static str,
     finding_line: Line,
-    messages: BTreeSet<Reach>,
+    messages: BTreeSet<ReachedBroker>,
     edits: Vec<Edit>,
 }
 

@@ -19,15 +19,15 @@ pub(super) struct Route<'a> {
 
 /// That a message reaches a broker, under whichever topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Reach {
+pub(super) struct ReachedBroker {
     from: usize,
     topic: Topic,
     to: usize,
 }
 
 impl Route<'_> {
-    pub(super) fn reach(self) -> Reach {
-        Reach { from: self.from, topic: self.topic.clone(), to: self.to }
+    pub(super) fn reached_broker(self) -> ReachedBroker {
+        ReachedBroker { from: self.from, topic: self.topic.clone(), to: self.to }
     }
 }
 

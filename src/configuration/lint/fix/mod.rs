@@ -41,7 +41,7 @@ pub(super) use self::change::USUAL_QUEUE;
 pub(super) use self::change::{BridgeOption, BrokerOption, Change};
 pub use self::edit::Edit;
 
-use self::arrival::Reach;
+use self::arrival::ReachedBroker;
 use self::cost::{Cost, Costs};
 use self::preview::NewFindings;
 use self::safety::Risk;
@@ -60,7 +60,7 @@ pub struct Fix {
     changes: Vec<Change>,
     costs: Costs,
     /// The routes from which it takes a way. Its costs assume that their other ways remain.
-    fewer_ways: BTreeSet<Reach>,
+    fewer_ways: BTreeSet<ReachedBroker>,
     /// Set if it changes a broker that may have no usable folder for its store.
     bad_location: Option<Location>,
     side_effects: Vec<Risk>,

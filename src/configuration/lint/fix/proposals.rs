@@ -11,7 +11,7 @@ use crate::conf::advice::bugs::{self, STALLED_BRIDGE};
 use crate::conf::advice::inflight::{self, brokers_to_lift};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Location, StoreFault, StoreRival};
-use crate::experiment::{Cause, Way};
+use crate::experiment::{LossCause, Way};
 use crate::lint::System;
 use crate::lint::system::Link;
 
@@ -22,13 +22,13 @@ const MAX_LIFTED: usize = 10;
 pub(in crate::lint) type Proposals = Vec<Vec<Change>>;
 
 /// The proposals for a broker that loses messages for this cause.
-pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: Cause) -> Proposals {
+pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: LossCause) -> Proposals {
     let conf = &system.nodes[node].conf;
     let Some(options) = for_store(conf, cause) else { return Vec::new() };
     let changes: Vec<_> = options.into_iter().map(|option| Change::Broker(node, option)).collect();
     // A short queue may be the cause, or hide behind it.
     let with_longer_queue = [changes.clone(), vec![longer_queue(node)]].concat();
-    if cause == Cause::Dropped(DropReason::QueueFull) {
+    if cause == LossCause::Dropped(DropReason::QueueFull) {
         vec![with_longer_queue]
     } else {
         vec![changes, with_longer_queue]
@@ -37,15 +37,15 @@ pub(in crate::lint) fn for_broker(system: &System, node: usize, cause: Cause) ->
 
 /// The lines with which a broker's state survives a restart; none if no line of its config file
 /// helps.
-fn for_store(conf: &Config, cause: Cause) -> Option<Vec<BrokerOption>> {
+fn for_store(conf: &Config, cause: LossCause) -> Option<Vec<BrokerOption>> {
     if conf.settings.limits.like_mosquitto && conf.persistence_plugin_line().is_some() {
         // With a persistence plugin, only the caller's longer queue can help.
-        let is_queue_full = cause == Cause::Dropped(DropReason::QueueFull);
+        let is_queue_full = cause == LossCause::Dropped(DropReason::QueueFull);
         return if is_queue_full { Some(Vec::new()) } else { None };
     }
     let site = conf.site();
     let mut options = Vec::new();
-    if cause == Cause::NoPersistence {
+    if cause == LossCause::NoPersistence {
         match site.and_then(|site| site.store_fault.as_ref()) {
             None => options.push(BrokerOption::Persistence),
             Some(StoreFault::NoLocation(_)) => {}
@@ -70,7 +70,7 @@ pub(in crate::lint) fn for_bridge(
     links: &[Link<'_>],
     link: &Link<'_>,
     ways: &[Way],
-    cause: Cause,
+    cause: LossCause,
 ) -> Proposals {
     let mut rules: Vec<_> = ways.iter().flat_map(|way| way.rules.clone()).collect();
     rules.sort_unstable();
@@ -80,12 +80,12 @@ pub(in crate::lint) fn for_bridge(
     let concat = |first: &[Change], more: &[Change]| [first, more].concat();
 
     match cause {
-        Cause::ServiceQos0 => Vec::new(),
-        Cause::Qos0 => sessions(link, is_incoming)
+        LossCause::ServiceQos0 => Vec::new(),
+        LossCause::Qos0 => sessions(link, is_incoming)
             .iter()
             .map(|keep_session| concat(&qos_1, keep_session))
             .collect(),
-        Cause::CleanSession => {
+        LossCause::CleanSession => {
             // A persistent session may reveal a second cause, so it is also tried with its fixes.
             let more = [vec![Vec::new()], keeping_qos_2(system, links, link), vec![qos_1]].concat();
             let sessions = sessions(link, is_incoming);
@@ -94,7 +94,7 @@ pub(in crate::lint) fn for_bridge(
                 .flat_map(|keep_session| more.iter().map(|more| concat(keep_session, more)))
                 .collect()
         }
-        Cause::Dropped(DropReason::InFlight) => {
+        LossCause::Dropped(DropReason::InFlight) => {
             [keeping_qos_2(system, links, link), vec![qos_1]].concat()
         }
         // What remains is a longer queue at the sending brokers.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use twinboard_messaging::mqtt::{Direction, Topic};
 
-use super::arrival::{Arrival, Reach, Route, routes};
+use super::arrival::{Arrival, ReachedBroker, Route, routes};
 use super::baseline::Baseline;
 use super::onward::DIRECTIONS;
 use super::queueing::{counts_towards_threshold, may_never_connect};
@@ -67,21 +67,22 @@ impl<'a> Comparison<'a> {
     }
 
     /// The routes that lose one of their ways. Two rules of the same bridge are one way.
-    fn fewer_ways(&self) -> BTreeSet<Reach> {
+    fn fewer_ways(&self) -> BTreeSet<ReachedBroker> {
         let way = |arrival: &Arrival<'a>| {
             (arrival.route, arrival.links().map(|link| link.number).collect::<Vec<_>>())
         };
         let remaining: BTreeSet<_> = self.after.iter().map(way).collect();
         let lost = self.before.iter().filter(|arrival| !remaining.contains(&way(arrival)));
-        lost.map(|arrival| arrival.route.reach()).collect()
+        lost.map(|arrival| arrival.route.reached_broker()).collect()
     }
 
     /// Names one message that no longer reaches a broker, and one that does so under another topic.
     /// `in_use` are those of the `lost` routes whose bridges connect.
     fn lost_arrivals(&self, lost: &BTreeSet<Route<'_>>, in_use: &BTreeSet<Route<'_>>) -> Vec<Cost> {
-        let reached: BTreeSet<_> = routes(&self.after).into_iter().map(Route::reach).collect();
+        let reached: BTreeSet<_> =
+            routes(&self.after).into_iter().map(Route::reached_broker).collect();
         let (renamed, stopped): (Vec<Route<'_>>, Vec<_>) =
-            in_use.iter().partition(|route| reached.contains(&route.reach()));
+            in_use.iter().partition(|route| reached.contains(&route.reached_broker()));
         let mut costs = Vec::new();
         // The reader knows that a looping message must stop somewhere, so another one says more.
         let looping = self.before.iter().filter(|arrival| arrival.has_looping_copy);

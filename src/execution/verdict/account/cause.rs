@@ -31,14 +31,14 @@ impl Outcome {
 
 /// A reason, and the hop to which it applies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Cause {
+pub struct HopCause {
     pub reason: Reason,
     /// The broker that sends on this hop. On the publisher's hop, it is the one that receives.
     pub broker: Endpoint,
     pub via: Via,
 }
 
-impl Cause {
+impl HopCause {
     /// The position of a switch that leads to this miss.
     pub fn switch(&self) -> Option<NodeSwitch> {
         match self.reason {

@@ -13,7 +13,7 @@ mod text;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use self::cause::{Cause, Doubt, Miss, NotQueued, Outcome, Reason, Repeat, Via, Wait};
+pub use self::cause::{Doubt, HopCause, Miss, NotQueued, Outcome, Reason, Repeat, Via, Wait};
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 
@@ -29,7 +29,7 @@ pub struct Account {
     /// The kinds of messages in this run of which the account says nothing.
     pub uncounted: BTreeSet<Uncounted>,
     /// The present causes of those messages whose outcomes the ledger has not stored yet.
-    pub(super) unsettled: Arc<BTreeMap<(JourneyKey, SubscriberId), Cause>>,
+    pub(super) unsettled: Arc<BTreeMap<(JourneyKey, SubscriberId), HopCause>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +76,7 @@ pub enum SubscriberName {
 /// The messages that a subscriber has not got exactly once, for one cause.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exception {
-    pub cause: Cause,
+    pub cause: HopCause,
     pub messages: u64,
     /// How many duplicates have arrived besides the first of each message.
     pub extra_copies: u64,

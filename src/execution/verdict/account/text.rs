@@ -7,8 +7,8 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::text::{counted, joined, shortened};
 
 use super::{
-    Account, Cause, Doubt, Exception, Miss, NotQueued, Outcome, Reason, Repeat, SubscriberAccount,
-    SubscriberName, Uncounted, Via, Wait,
+    Account, Doubt, Exception, HopCause, Miss, NotQueued, Outcome, Reason, Repeat,
+    SubscriberAccount, SubscriberName, Uncounted, Via, Wait,
 };
 use crate::verdict::journey::Refusal;
 
@@ -149,13 +149,13 @@ impl fmt::Display for Via {
     }
 }
 
-impl fmt::Display for Cause {
+impl fmt::Display for HopCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.about(&Via::Subscriber.to_string()))
     }
 }
 
-impl Cause {
+impl HopCause {
     /// Its words, with this name for the subscriber.
     pub fn about(&self, subscriber: &str) -> String {
         let broker = &format!("the broker of `{}`", self.broker);

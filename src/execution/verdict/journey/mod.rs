@@ -26,7 +26,7 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Reason, Topic};
 
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
-use crate::verdict::account::{Account, Cause, Outcome, Via};
+use crate::verdict::account::{Account, HopCause, Outcome, Via};
 
 /// The number of the first trace entry of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -107,7 +107,7 @@ pub struct Hop {
     pub rule: Option<String>,
     pub state: HopState,
     /// The account's cause, if a subscriber has missed the message because it has ended here.
-    pub miss: Option<Cause>,
+    pub miss: Option<HopCause>,
     /// The machine that has its queue now, if its broker has a standby.
     pub queued_at: Option<Endpoint>,
     /// The state in which it began, if it could not be sent at once. `InFlight` says that it waited

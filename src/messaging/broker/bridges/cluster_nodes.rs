@@ -148,7 +148,7 @@ impl Broker {
         }
         self.command_bridge(bridge, BridgeCommand::Stop);
         let key = self.bridges[bridge.0].session;
-        self.sessions[key].forget_received(&mut self.journal);
+        self.sessions[key].forget_received(&mut self.commits);
         self.forget_granted(key);
     }
 
@@ -452,12 +452,12 @@ impl Broker {
     fn end_moved_session(&mut self, key: SessionKey) {
         let session = &mut self.sessions[key];
         if let Some(conn) = session.conn {
-            session.set_expiry(Expiry::Seconds(0), None, &mut self.journal);
+            session.set_expiry(Expiry::Seconds(0), None, &mut self.commits);
             let text = "the client has connected at another node";
             self.note_ended_session(key);
             self.close_with_reason(conn, Reason::SessionTakenOver, text);
         } else if !session.closing {
-            session.set_will(None, &mut self.journal);
+            session.set_will(None, &mut self.commits);
             self.note_ended_session(key);
             self.end_session(key);
         }

@@ -172,7 +172,7 @@ impl Broker {
     /// this bridge, and those that wait in its session already: they would arrive twice. A broker like mosquitto
     /// sends those, too.
     pub(super) fn deliver_retained_out(&mut self, bridge: BridgeNumber) {
-        self.retained.expire(self.now, &mut self.journal);
+        self.retained.expire(self.now, &mut self.commits);
         let key = self.bridges[bridge.0].session;
         let pending = self.sessions[key].outgoing.newest_by_topic();
         let settings = Arc::clone(&self.settings);
@@ -221,7 +221,7 @@ impl Broker {
     pub(in crate::broker) fn note_changed_rules(&mut self, bridge: BridgeNumber) {
         let key = self.bridges[bridge.0].session;
         if self.sessions[key].retained_sent_for != Some(self.rules_digest(bridge)) {
-            self.sessions[key].set_retained_sent_for(None, &mut self.journal);
+            self.sessions[key].set_retained_sent_for(None, &mut self.commits);
         }
     }
 
@@ -237,7 +237,7 @@ impl Broker {
             return;
         }
         if session.bridge.is_some() {
-            session.set_retained_sent_for(None, &mut self.journal);
+            session.set_retained_sent_for(None, &mut self.commits);
         } else if session.persistent
             && (session.outgoing.for_peer
                 || session
@@ -246,7 +246,7 @@ impl Broker {
                     .any(|subscription| subscription.retain_as_published))
         {
             // This is another broker's session: bridges subscribe with Retain As Published.
-            session.set_missed_retained(true, &mut self.journal);
+            session.set_missed_retained(true, &mut self.commits);
         }
     }
 
@@ -256,8 +256,8 @@ impl Broker {
         if !session.missed_retained {
             return;
         }
-        session.set_missed_retained(false, &mut self.journal);
-        self.retained.expire(self.now, &mut self.journal);
+        session.set_missed_retained(false, &mut self.commits);
+        self.retained.expire(self.now, &mut self.commits);
         let session = &self.sessions[key];
         let client = session.client.clone();
         let subscriptions = session.subscriptions.clone();

@@ -123,8 +123,8 @@ impl Broker {
     /// The remote broker cannot accept a message now. The same packet must not be sent again
     /// [MQTT-4.4.0-2]. The bridge reconnects and sends the message in a new packet.
     fn remote_quota_exceeded(&mut self, conn: ConnId, key: SessionKey, ack: &Ack) {
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
-        if let Some((trace_info, qos)) = outgoing.requeue(ack.id, &mut journal) {
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
+        if let Some((trace_info, qos)) = outgoing.requeue(ack.id, &mut commits) {
             // The connection is closed below, so the message waits for the next one.
             self.emit_queued(key, trace_info, qos, WaitReason::Offline);
             let details = reason_suffix(&ack.properties);
@@ -151,9 +151,9 @@ impl Broker {
         // old one must be on the disk before.
         let after_commit = !session_present && self.expects_remote_session(bridge);
         if session_present {
-            let (outgoing, mut journal) =
-                self.sessions[key].outgoing_and_journal(&mut self.journal);
-            outgoing.resume(accepts, &mut journal);
+            let (outgoing, mut commits) =
+                self.sessions[key].outgoing_and_commits(&mut self.commits);
+            outgoing.resume(accepts, &mut commits);
         } else {
             self.remote_session_lost(bridge, accepts);
         }
@@ -166,7 +166,7 @@ impl Broker {
             self.send_waiting(key);
             self.deliver_retained_out(bridge);
             let rules = self.rules_digest(bridge);
-            self.sessions[key].set_retained_sent_for(Some(rules), &mut self.journal);
+            self.sessions[key].set_retained_sent_for(Some(rules), &mut self.commits);
             return self.send_waiting(key);
         }
         self.send_waiting(key);
@@ -183,7 +183,7 @@ impl Broker {
         self.subscribe_remote(bridge, conn, session_present);
         if exchanges_retained || defect::is_planted(Defect::BridgeResendsRetained) {
             self.deliver_retained_out(bridge);
-            self.sessions[key].set_retained_sent_for(rules, &mut self.journal);
+            self.sessions[key].set_retained_sent_for(rules, &mut self.commits);
         }
         self.send_waiting(key);
         self.notify_locally(bridge, true);
@@ -220,18 +220,18 @@ impl Broker {
         // Mosquitto does not look at Session Present.
         let resumes_anyway = self.settings.limits.has(Difference::Packets);
         let unreleased_count =
-            if resumes_anyway { 0 } else { self.sessions[key].forget_received(&mut self.journal) };
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
+            if resumes_anyway { 0 } else { self.sessions[key].forget_received(&mut self.commits) };
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         let (done, resent_count) = if resumes_anyway {
-            outgoing.resume(accepts, &mut journal);
+            outgoing.resume(accepts, &mut commits);
             (Vec::new(), outgoing.items().filter(|item| item.packet_id().is_some()).count())
         } else {
-            outgoing.resume_as_new(accepts, &mut journal)
+            outgoing.resume_as_new(accepts, &mut commits)
         };
         for message in &done {
             self.message_delivered(key, *message);
         }
-        self.sessions[key].set_retained_sent_for(None, &mut self.journal);
+        self.sessions[key].set_retained_sent_for(None, &mut self.commits);
         if defect::is_planted(Defect::BridgeStaysUnsubscribed) {
             return;
         }
@@ -253,12 +253,12 @@ impl Broker {
     ) {
         let key = self.bridges[bridge.0].session;
         if self.sessions[key].conn == Some(conn) {
-            self.sessions[key].end_connection(&mut self.journal);
+            self.sessions[key].end_connection(&mut self.commits);
             if !self.sessions[key].persistent {
-                self.sessions[key].forget_received(&mut self.journal);
-                let (outgoing, mut journal) =
-                    self.sessions[key].outgoing_and_journal(&mut self.journal);
-                outgoing.clear(&mut journal);
+                self.sessions[key].forget_received(&mut self.commits);
+                let (outgoing, mut commits) =
+                    self.sessions[key].outgoing_and_commits(&mut self.commits);
+                outgoing.clear(&mut commits);
                 self.sessions[key].retained_sent_for = None;
             }
             self.notify_locally(bridge, false);

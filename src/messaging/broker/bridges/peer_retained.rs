@@ -159,7 +159,7 @@ impl Broker {
                 let version = Version::of(&deletion.properties);
                 version.is_none_or(|version| Duration::from_micros(version.time_us) <= before)
             };
-            self.retained.forget_deletions(is_old, &mut self.journal);
+            self.retained.forget_deletions(is_old, &mut self.commits);
         }
         self.retained.forget_at = None;
         self.plan_forgetting_deletions();

@@ -26,7 +26,7 @@ impl Broker {
     pub(super) fn forget_granted(&mut self, key: SessionKey) {
         for filter in std::mem::take(&mut self.sessions[key].subscriptions).into_keys() {
             self.sessions[key]
-                .journal(&mut self.journal)
+                .commits(&mut self.commits)
                 .record(|client| Record::Unsubscribe { client, filter });
         }
     }
@@ -38,7 +38,7 @@ impl Broker {
         for (filter, _) in self.filters_of_rules(bridge) {
             if self.sessions[key].subscriptions.remove(&filter).is_some() {
                 self.sessions[key]
-                    .journal(&mut self.journal)
+                    .commits(&mut self.commits)
                     .record(|client| Record::Unsubscribe { client, filter });
             }
         }
@@ -153,7 +153,7 @@ impl Broker {
             }
             self.bridges[bridge.0].refused.remove(&filter);
             self.sessions[key].subscriptions.insert(filter.clone(), options);
-            self.sessions[key].journal(&mut self.journal).record(|client| Record::Subscribe {
+            self.sessions[key].commits(&mut self.commits).record(|client| Record::Subscribe {
                 client,
                 filter,
                 options,
@@ -212,7 +212,7 @@ impl Broker {
         for filter in pending.remove(index).into_iter().flat_map(|(_, filters)| filters) {
             self.sessions[key].subscriptions.remove(&filter);
             self.sessions[key]
-                .journal(&mut self.journal)
+                .commits(&mut self.commits)
                 .record(|client| Record::Unsubscribe { client, filter });
         }
     }

@@ -163,7 +163,7 @@ impl Broker {
         }
         self.check_will(conn, connect)?;
         let needs_store = expiry_of(connect) != Expiry::Seconds(0) || connect.will.is_some();
-        if needs_store && self.journal.commit_error().is_some() {
+        if needs_store && self.commits.commit_error().is_some() {
             return Err((Reason::ServerUnavailable, Refusal::StoreFails));
         }
         self.choose_client_id(conn, connect)
@@ -248,7 +248,7 @@ impl Broker {
         if (is_delayed || !clean && session.expiry != Expiry::Seconds(0))
             && self.settings.limits.has(Difference::NoWillAtTakeover)
         {
-            session.set_will(None, &mut self.journal);
+            session.set_will(None, &mut self.commits);
         }
         if let Some(old) = session.conn {
             self.close_with_reason(old, Reason::SessionTakenOver, Ending::TakenOver.text());
@@ -258,7 +258,7 @@ impl Broker {
     /// Accepts a checked CONNECT: opens the session, answers with CONNACK, and sends what waits for the client.
     fn connect(&mut self, conn: ConnId, client: &ClientId, connect: &Connect) {
         let expiry = self.limit_expiry(expiry_of(connect));
-        let records_before = self.journal.waiting();
+        let records_before = self.commits.waiting();
         let is_peer = connect.level == ProtocolLevel::V5 && peer::is_peer(&connect.properties);
         self.has_peers |= is_peer;
         let is_bridge = (is_peer || connect.bridge) && !self.settings.limits.like_mosquitto;
@@ -274,12 +274,12 @@ impl Broker {
         }
         let (key, session_present) =
             self.open_session(client, connect.clean_start, expiry, is_peer);
-        self.sessions[key].set_unconfirmed(is_bridge && !session_present, &mut self.journal);
+        self.sessions[key].set_unconfirmed(is_bridge && !session_present, &mut self.commits);
         self.sessions[key].begin_connection(conn);
         self.sessions[key].is_v5 = connect.level == ProtocolLevel::V5;
         self.sessions[key].connected_at = self.now;
         self.sessions[key].has_no_store = is_peer && peer::has_no_store(&connect.properties);
-        self.sessions[key].set_expiry(expiry, None, &mut self.journal);
+        self.sessions[key].set_expiry(expiry, None, &mut self.commits);
         self.set_session_timer(key);
         self.sessions[key].login = self.login_of(conn, connect);
         let will = connect.will.as_ref().filter(|will| {
@@ -287,11 +287,11 @@ impl Broker {
             self.is_allowed(key, Action::Write, &will.message.topic)
         });
         let will = will.map(|will| self.will_of(will));
-        self.sessions[key].set_will(will, &mut self.journal);
+        self.sessions[key].set_will(will, &mut self.commits);
         self.set_up_connection(conn, key, connect);
         let clean_session = expiry == Expiry::Seconds(0);
         if !connect.clean_start {
-            self.journal.count_change();
+            self.commits.count_change();
         }
         self.emit_event(Event::Connected {
             client: client.clone(),
@@ -316,10 +316,10 @@ impl Broker {
         };
         // A new session that is not stored has no commit to wait for. So its client learns what is
         // refused even while the store fails.
-        let after_commit = session_present || self.journal.waiting() != records_before;
+        let after_commit = session_present || self.commits.waiting() != records_before;
         self.send(conn, Packet::ConnAck(answer), after_commit);
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
-        outgoing.resume(Accepts::of(&connect.properties), &mut journal);
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
+        outgoing.resume(Accepts::of(&connect.properties), &mut commits);
         self.send_waiting(key);
         self.resend_missed_retained(key);
         self.send_waiting(key);
@@ -440,7 +440,7 @@ impl Broker {
                 || session.expiry == Expiry::Seconds(0)
                     && (session.is_restored() || session.ends_at.is_some());
             if session.will_awaits_client {
-                session.set_will(None, &mut self.journal);
+                session.set_will(None, &mut self.commits);
             }
             let clean = clean && !defect::is_planted(Defect::KeepsCleanSession);
             if !expired && !clean && self.sessions[key].outgoing.for_peer == is_peer {
@@ -452,7 +452,7 @@ impl Broker {
         if persistent {
             let client = client.clone();
             let kind = if is_peer { SessionKind::Peer } else { SessionKind::Client };
-            self.journal.record(Record::OpenSession { client, kind });
+            self.commits.record(Record::OpenSession { client, kind });
         }
         let mut session = Session::new(client.clone(), persistent, None);
         session.outgoing.for_peer = is_peer;

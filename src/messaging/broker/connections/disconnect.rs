@@ -78,7 +78,7 @@ impl Broker {
                 self.counters.connected -= 1;
             }
             let client = self.sessions[key].client.clone();
-            self.sessions[key].end_connection(&mut self.journal);
+            self.sessions[key].end_connection(&mut self.commits);
             self.emit_event(Event::Disconnected { client, reason: reason.to_owned() });
             self.update_congestion(key);
         }
@@ -103,14 +103,14 @@ impl Broker {
                 return self.close_with_reason(conn, Reason::ProtocolError, text);
             }
             let expiry = self.limit_expiry(expiry);
-            self.sessions[key].set_expiry(expiry, None, &mut self.journal);
+            self.sessions[key].set_expiry(expiry, None, &mut self.commits);
         }
         if notice.reason == Reason::Success && !defect::is_planted(Defect::WillAfterDisconnect) {
-            self.sessions[key].set_will(None, &mut self.journal);
+            self.sessions[key].set_will(None, &mut self.commits);
         }
         let text = Ending::Disconnect.text();
-        let latest = self.journal.latest();
-        if self.journal.is_durable(latest) || self.journal.commit_error().is_some() {
+        let latest = self.commits.latest();
+        if self.commits.is_durable(latest) || self.commits.commit_error().is_some() {
             return self.close(conn, text);
         }
         // The only answer to DISCONNECT is that the connection is closed. This answer waits until
@@ -146,6 +146,6 @@ impl Broker {
         for conn in all {
             self.close_with_reason(conn, Reason::ServerShuttingDown, Ending::Shutdown.text());
         }
-        self.journal.save();
+        self.commits.save();
     }
 }

@@ -71,7 +71,7 @@ impl Broker {
         match packet {
             Packet::Connect(connect) => self.closing_session(&connect.client_id),
             Packet::Publish(publish) if !self.flow.congested.is_empty() => {
-                if self.journal.refusal().is_some() {
+                if self.commits.refusal().is_some() {
                     return None;
                 }
                 let connection = self.connections.get(&conn)?;
@@ -186,7 +186,7 @@ impl Broker {
     /// packet must still wait.
     fn unblock_one(&mut self, conn: ConnId) -> Option<usize> {
         let mut blocked = self.connections.get_mut(&conn)?.blocked.take()?;
-        let waits = self.journal.refusal().is_none()
+        let waits = self.commits.refusal().is_none()
             && self.flow.congested.contains_key(&blocked.subscriber);
         let subscriber = if waits {
             Some(blocked.subscriber)

@@ -38,9 +38,9 @@ impl Broker {
             }
             connection.aliases.apply(publish, connection.max_packet_size);
         }
-        let latest = self.journal.latest();
+        let latest = self.commits.latest();
         let waits = after_commit && !defect::is_planted(Defect::AcksBeforeCommit);
-        let commit = if waits && !self.journal.is_durable(latest) { Some(latest) } else { None };
+        let commit = if waits && !self.commits.is_durable(latest) { Some(latest) } else { None };
         let awaits_others = connection.awaits_others(&packet);
         connection.last_sent = self.now;
         let stalled = connection.stalled;
@@ -71,7 +71,7 @@ impl Broker {
 
     /// Handles the store's report that commit `number` is durable, and sends what waited for it.
     pub(in crate::broker) fn committed(&mut self, number: u64) {
-        let (records, works_again) = self.journal.committed(number);
+        let (records, works_again) = self.commits.committed(number);
         if self.settings.trace && records > 0 {
             self.emit_event(Event::Committed { number, records });
         }
@@ -107,8 +107,8 @@ impl Broker {
 
     /// Takes the next packet of a connection if its commit is durable.
     fn pop_durable(&mut self, conn: ConnId) -> Option<TracedPacket> {
-        let journal = &self.journal;
-        self.connections.get_mut(&conn)?.pop_durable(|commit| journal.is_durable(commit))
+        let commits = &self.commits;
+        self.connections.get_mut(&conn)?.pop_durable(|commit| commits.is_durable(commit))
     }
 
     /// Notes that a connection's socket takes no more bytes (`stalled`), or takes them again.

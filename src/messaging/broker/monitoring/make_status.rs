@@ -48,7 +48,7 @@ impl Broker {
             retained: self.retained.count(),
             retained_messages: self.retained.sample(MAX_RETAINED),
             refused: self.counters.dropped,
-            store_error: self.journal.refusal().map(str::to_owned),
+            store_error: self.commits.refusal().map(str::to_owned),
             sessions,
             bridges: self.bridges.iter().map(|bridge| self.bridge_status(bridge)).collect(),
             role: None,

@@ -46,7 +46,7 @@ impl Broker {
     fn values(&self) -> Vec<(String, String)> {
         let Counters { connected, packets, publishes, publish_bytes, bytes, .. } = self.counters;
         let total = self.clients();
-        let messages = &self.journal.message_refs;
+        let messages = &self.commits.message_refs;
         let version = format!("twinboard version {}", env!("CARGO_PKG_VERSION"));
         let uptime = self.now.saturating_sub(self.sys.started_at).as_secs();
         let values: [(&str, &dyn Display); 25] = [

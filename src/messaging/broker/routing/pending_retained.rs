@@ -34,7 +34,7 @@ impl Broker {
         }
         // `is_writable` is false while messages are pending, so take them out first.
         let mut pending = std::mem::take(&mut connection.pending_retained);
-        self.retained.expire(self.now, &mut self.journal);
+        self.retained.expire(self.now, &mut self.commits);
         let mut room = MAX_BURST_BYTES;
         while room > 0 && self.is_writable(conn) {
             let options = pending.options;

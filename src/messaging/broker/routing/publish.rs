@@ -38,7 +38,7 @@ impl Broker {
         key: SessionKey,
         packet: Packet,
     ) {
-        self.sessions[key].set_unconfirmed(false, &mut self.journal);
+        self.sessions[key].set_unconfirmed(false, &mut self.commits);
         match packet {
             Packet::Publish(publish) => self.client_publish(conn, key, publish),
             Packet::Subscribe(packet) => self.subscribe(conn, key, &packet),
@@ -232,11 +232,11 @@ impl Broker {
             }
             (QoS::ExactlyOnce, Some(id)) => {
                 let mut reason = Reason::Success;
-                if self.sessions[key].receive(id, publish, &mut self.journal) {
+                if self.sessions[key].receive(id, publish, &mut self.commits) {
                     reason = accept(self);
                     if reason.is_error() && self.is_v5(conn) {
                         // An error ends the exchange. [MQTT-4.3.3-9]
-                        self.sessions[key].release(id, &mut self.journal);
+                        self.sessions[key].release(id, &mut self.commits);
                     }
                 }
                 let ack = self.ack_with_reason(conn, id, reason);
@@ -262,11 +262,11 @@ impl Broker {
             return None;
         }
         // While commits fail, not even a repeat or a deletion can be stored.
-        if self.journal.commit_error().is_some() {
+        if self.commits.commit_error().is_some() {
             return Some(DropReason::Store);
         }
         let size_bytes = publish.topic.as_str().len() + publish.payload.len();
-        let reason = if self.journal.refusal().is_some() {
+        let reason = if self.commits.refusal().is_some() {
             DropReason::Store
         } else if self.is_memory_full(size_bytes) {
             DropReason::Memory
@@ -304,7 +304,7 @@ impl Broker {
     /// Whether `memory_limit` leaves no room for one more message of this size.
     pub(in crate::broker) fn is_memory_full(&self, size_bytes: usize) -> bool {
         let limit = self.settings.limits.memory_limit;
-        self.journal.message_refs.is_full(limit, size_bytes + self.flow.bytes)
+        self.commits.message_refs.is_full(limit, size_bytes + self.flow.bytes)
     }
 
     /// Refuses a message because the store fails or memory is full. MQTT 3.1.1 and QoS 0 have no
@@ -357,13 +357,13 @@ impl Broker {
         if let Packet::PubRel(ack) = packet {
             self.publish_held(conn, key, ack.id);
         }
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         let result = match packet {
-            Packet::PubAck(ack) => outgoing.puback_received(ack, &mut journal),
-            Packet::PubRec(ack) => outgoing.pubrec_received(ack, &mut journal),
-            Packet::PubComp(ack) => outgoing.pubcomp_received(ack.id, &mut journal),
+            Packet::PubAck(ack) => outgoing.puback_received(ack, &mut commits),
+            Packet::PubRec(ack) => outgoing.pubrec_received(ack, &mut commits),
+            Packet::PubComp(ack) => outgoing.pubcomp_received(ack.id, &mut commits),
             Packet::PubRel(ack) => {
-                let was_received = self.sessions[key].release(ack.id, &mut self.journal);
+                let was_received = self.sessions[key].release(ack.id, &mut self.commits);
                 // Also for an unknown id: the other side waits for the answer. [MQTT-4.3.3-11]
                 let reason =
                     if was_received { Reason::Success } else { Reason::PacketIdentifierNotFound };
@@ -407,7 +407,7 @@ impl Broker {
             (AckResult::MoreExpected | AckResult::Unknown, _) => {}
         }
         if is_final {
-            self.journal.count_change();
+            self.commits.count_change();
         }
         if self.settings.limits.has(Difference::MiscountedWindow) {
             self.sessions[key].outgoing.miscount(is_unexpected);

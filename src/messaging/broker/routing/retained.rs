@@ -12,8 +12,8 @@ use super::topic_tree::Tree;
 use crate::broker::bridges::cluster;
 use crate::broker::monitoring::sys_values::is_reserved_topic;
 use crate::broker::monitoring::topics::TopicTable;
+use crate::broker::storage::commit_buffer::CommitBuffer;
 use crate::broker::storage::durable::{Record, Subscription};
-use crate::broker::storage::journal::Journal;
 use crate::broker::storage::numbered::NumberedMessage;
 use crate::defect;
 use crate::defect::Defect;
@@ -67,12 +67,12 @@ impl Retained {
     pub(crate) fn forget_deletions(
         &mut self,
         is_old: impl Fn(&Message) -> bool,
-        journal: &mut Journal,
+        commits: &mut CommitBuffer,
     ) {
         let old = self.deleted.extract_if(.., |_, deletion| is_old(&deletion.numbered.message));
         for (topic, deletion) in old {
-            journal.record(Record::ClearRetained { topic });
-            journal.remove_ref(&deletion.numbered, true);
+            commits.record(Record::ClearRetained { topic });
+            commits.remove_ref(&deletion.numbered, true);
         }
     }
 
@@ -96,19 +96,19 @@ impl Retained {
 
     /// Replaces the message of a topic. A message without payload is its deletion, to be
     /// remembered.
-    pub(crate) fn set(&mut self, retained: RetainedMessage, journal: &mut Journal) {
+    pub(crate) fn set(&mut self, retained: RetainedMessage, commits: &mut CommitBuffer) {
         let topic = retained.numbered.message.topic.clone();
         let durable = is_durable(&topic) && !defect::is_planted(Defect::SkipsStoringRetained);
         if defect::is_planted(Defect::KeepsStaleRetained) && self.contains(&topic) {
             return;
         }
         if is_ref_counted(&topic) {
-            journal.add_ref(&retained.numbered, durable);
+            commits.add_ref(&retained.numbered, durable);
         }
         if durable {
             let id = retained.numbered.id;
             let origin = retained.origin.clone();
-            journal.record(Record::Retain { topic: topic.clone(), id, origin });
+            commits.record(Record::Retain { topic: topic.clone(), id, origin });
         }
         self.table.retain_last(&topic);
         let expiry = retained.expiry();
@@ -129,12 +129,12 @@ impl Retained {
         if let Some(previous) = previous
             && is_ref_counted(&topic)
         {
-            journal.remove_ref(&previous.numbered, durable);
+            commits.remove_ref(&previous.numbered, durable);
         }
     }
 
     /// Removes the message of a topic, without remembering the deletion.
-    pub(crate) fn clear(&mut self, topic: &Topic, journal: &mut Journal) {
+    pub(crate) fn clear(&mut self, topic: &Topic, commits: &mut CommitBuffer) {
         let previous = self.tree.remove(topic.levels());
         if let Some(expiry) = previous.as_ref().and_then(RetainedMessage::expiry) {
             self.expiring.remove(&expiry);
@@ -144,10 +144,10 @@ impl Retained {
         let durable = is_durable(topic) && !defect::is_planted(Defect::SkipsStoringRetained);
         if durable {
             self.count -= 1;
-            journal.record(Record::ClearRetained { topic: topic.clone() });
+            commits.record(Record::ClearRetained { topic: topic.clone() });
         }
         if is_ref_counted(topic) {
-            journal.remove_ref(&previous.numbered, durable);
+            commits.remove_ref(&previous.numbered, durable);
         }
     }
 
@@ -157,11 +157,11 @@ impl Retained {
     }
 
     /// Removes expired messages. [MQTT-3.3.2-5]
-    pub(crate) fn expire(&mut self, now: Duration, journal: &mut Journal) {
+    pub(crate) fn expire(&mut self, now: Duration, commits: &mut CommitBuffer) {
         while let Some((at, topic)) = self.expiring.first().cloned()
             && at <= now
         {
-            self.clear(&topic, journal);
+            self.clear(&topic, commits);
         }
     }
 

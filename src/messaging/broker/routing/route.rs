@@ -167,19 +167,19 @@ impl Broker {
     fn retain(&mut self, numbered: &NumberedMessage, origin: Option<&Publisher>) {
         let message = &numbered.message;
         if !message.topic.as_str().starts_with("$SYS") {
-            self.journal.count_change();
+            self.commits.count_change();
         }
         if message.payload.is_empty() {
             if defect::is_planted(Defect::IgnoresDelete) {
                 return;
             }
             if !self.has_peers || defect::is_planted(Defect::ForgetsDeletions) {
-                return self.retained.clear(&message.topic, &mut self.journal);
+                return self.retained.clear(&message.topic, &mut self.commits);
             }
         }
         let origin = origin.map(|publisher| publisher.client.clone());
         let retained = RetainedMessage { numbered: numbered.clone(), origin };
-        self.retained.set(retained, &mut self.journal);
+        self.retained.set(retained, &mut self.commits);
         self.plan_forgetting_deletions();
         self.set_retained_timer();
     }

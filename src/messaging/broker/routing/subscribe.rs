@@ -2,7 +2,7 @@
 //! [MQTT 5.0, sections 3.8 to 3.11]
 //!
 //! A subscription is kept twice: in its session, and in the topic tree by which messages are
-//! routed. For a persistent session it also goes through the journal to disk, before the answer
+//! routed. For a persistent session it also goes through the commit buffer to disk, before the answer
 //! leaves.
 
 use std::collections::VecDeque;
@@ -70,7 +70,7 @@ impl Broker {
         if defect::is_planted(Defect::OmitsSubackReason) && reasons.len() > 1 {
             reasons.pop();
         }
-        self.journal.count_change();
+        self.commits.count_change();
         // In a cluster, the SUBACK waits until the other nodes know the subscription.
         self.await_nodes(conn, key);
         let ack = FilterAck::new(packet.id, reasons);
@@ -106,10 +106,10 @@ impl Broker {
     /// Whether a persistent session cannot get a subscription, because the store fails or is full.
     fn store_refuses(&self, filter: &Filter, options: SubscribeOptions, key: SessionKey) -> bool {
         let session = &self.sessions[key];
-        if !session.persistent || self.journal.refusal().is_none() {
+        if !session.persistent || self.commits.refusal().is_none() {
             return false;
         }
-        if self.journal.commit_error().is_some() {
+        if self.commits.commit_error().is_some() {
             return true;
         }
         // The disk is only full, so a client may renew the subscriptions that it has. A peer may
@@ -133,7 +133,7 @@ impl Broker {
         key: SessionKey,
         packet: &Unsubscribe,
     ) {
-        self.journal.count_change();
+        self.commits.count_change();
         let mut reasons = Vec::with_capacity(packet.filters.len());
         for filter in &packet.filters {
             if self.sessions[key].subscriptions.remove(filter).is_none() {
@@ -148,7 +148,7 @@ impl Broker {
             let client = self.sessions[key].client.clone();
             self.emit_event(Event::Unsubscribed { client, filter: filter.clone() });
             self.sessions[key]
-                .journal(&mut self.journal)
+                .commits(&mut self.commits)
                 .record(|client| Record::Unsubscribe { client, filter });
         }
         let ack = FilterAck::new(packet.id, reasons);
@@ -165,7 +165,7 @@ impl Broker {
                 return;
             }
             let filter = filter.clone();
-            self.sessions[key].journal(&mut self.journal).record(|client| Record::Subscribe {
+            self.sessions[key].commits(&mut self.commits).record(|client| Record::Subscribe {
                 client,
                 filter,
                 options,
@@ -188,7 +188,7 @@ impl Broker {
         room: &mut usize,
     ) -> VecDeque<Topic> {
         let mut rest = VecDeque::new();
-        self.retained.expire(self.now, &mut self.journal);
+        self.retained.expire(self.now, &mut self.commits);
         // If the queue is full, only messages of QoS 0 are sent. Otherwise all are, however many
         // there are: the broker holds them anyway.
         let is_full = self.sessions[key].outgoing.is_full(&self.settings.limits, 0);

@@ -16,8 +16,8 @@ use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::monitoring::sys_values::is_reserved_topic;
 use crate::broker::routing::subscribers::Subscriber;
 use crate::broker::settings::differences::Difference;
+use crate::broker::storage::commit_buffer::SessionCommits;
 use crate::broker::storage::durable::MessageId;
-use crate::broker::storage::journal::SessionJournal;
 use crate::broker::storage::numbered::NumberedMessage;
 use crate::defect;
 use crate::defect::Defect;
@@ -109,18 +109,18 @@ impl Broker {
         options: DeliveryOptions,
         ready: bool,
     ) -> OfferResult {
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         let limits = &self.settings.limits;
         // The longer queue for a client that is expected back after a restart is temporary.
         outgoing.awaits_backlog &= self.now < self.clients_return_until;
         if options.refusable && outgoing.is_full(limits, numbered.message.size_bytes()) {
-            for (numbered, qos) in outgoing.drop_expired(self.now, &mut journal) {
+            for (numbered, qos) in outgoing.drop_expired(self.now, &mut commits) {
                 self.drop_message(key, &numbered, qos, DropReason::Expired);
             }
         }
-        let (outgoing, mut journal) = self.sessions[key].outgoing_and_journal(&mut self.journal);
+        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         let limits = &self.settings.limits;
-        let result = outgoing.offer(numbered, options, ready, limits, self.now, &mut journal);
+        let result = outgoing.offer(numbered, options, ready, limits, self.now, &mut commits);
         self.has_full_link |=
             matches!(result, OfferResult::Queued) && outgoing.is_full_link(limits, false);
         result
@@ -226,8 +226,8 @@ impl Broker {
             let settings = &self.settings;
             let Session { login, client, outgoing, persistent, .. } = &mut self.sessions[key];
             let client = &*client;
-            let mut journal =
-                SessionJournal { journal: &mut self.journal, client, persistent: *persistent };
+            let mut commits =
+                SessionCommits { buffer: &mut self.commits, client, persistent: *persistent };
             let refusal = |publish: &Publish| {
                 let connection = connections.get(&conn)?;
                 let size = size_of_publish(publish, connection.level);
@@ -239,7 +239,7 @@ impl Broker {
                     settings.access.allows(login.as_ref(), client, Action::Read, &publish.topic);
                 (!allowed).then_some(DropReason::NotAllowed)
             };
-            match outgoing.next_packet(&self.settings.limits, self.now, refusal, &mut journal) {
+            match outgoing.next_packet(&self.settings.limits, self.now, refusal, &mut commits) {
                 None => return,
                 Some(NextPacket::Send(packet, info)) => {
                     self.send_message(conn, packet, info, true);

@@ -29,7 +29,7 @@ impl Broker {
             }
             _ => expiry,
         };
-        session.set_expiry(expiry, lasts.end_from(now), &mut self.journal);
+        session.set_expiry(expiry, lasts.end_from(now), &mut self.commits);
         if lasts == Expiry::Seconds(0) {
             return self.end_expired_session(key);
         }
@@ -38,7 +38,7 @@ impl Broker {
             if will.stored.delay_s == 0 {
                 self.publish_will(key);
             } else {
-                session.set_will(Some(will.due_from(now, Duration::ZERO)), &mut self.journal);
+                session.set_will(Some(will.due_from(now, Duration::ZERO)), &mut self.commits);
             }
         }
         self.set_session_timer(key);
@@ -102,12 +102,12 @@ impl Broker {
             self.timers.cancel(at, Timer::Session(key));
         }
         let mut session = self.sessions.remove(key);
-        session.drop_held(&mut self.journal);
+        session.drop_held(&mut self.commits);
         let client = session.client.clone();
-        let (outgoing, mut journal) = session.outgoing_and_journal(&mut self.journal);
-        outgoing.clear(&mut journal);
+        let (outgoing, mut commits) = session.outgoing_and_commits(&mut self.commits);
+        outgoing.clear(&mut commits);
         if session.persistent {
-            self.journal.record(Record::DropSession { client });
+            self.commits.record(Record::DropSession { client });
         }
     }
 

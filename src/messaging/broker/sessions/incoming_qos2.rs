@@ -1,11 +1,11 @@
 //! A session's QoS 2 messages from its client, from PUBLISH to PUBREL: each is passed on once. [MQTT-4.3.3-2]
 //!
 //! The session remembers the packet id and a digest of each message until PUBREL releases the id.
-//! Both go through the journal to disk, so that a repeat is recognized after a restart, too.
+//! Both go through the commit buffer to disk, so that a repeat is recognized after a restart, too.
 
 use super::session::{ReceivedQos2, Session};
+use crate::broker::storage::commit_buffer::CommitBuffer;
 use crate::broker::storage::durable::{Digest, Record};
-use crate::broker::storage::journal::Journal;
 use crate::defect;
 use crate::defect::Defect;
 use crate::mqtt::packet::Publish;
@@ -39,7 +39,7 @@ impl Session {
         &mut self,
         id: PacketId,
         publish: &Publish,
-        journal: &mut Journal,
+        commits: &mut CommitBuffer,
     ) -> bool {
         let digest = Digest::of(publish);
         let connection_number = self.connection_number;
@@ -50,7 +50,7 @@ impl Session {
         }
         self.last_new_id = Some(id);
         if !defect::is_planted(Defect::SkipsStoringInbound) {
-            self.journal(journal).record(|client| Record::Receive {
+            self.commits(commits).record(|client| Record::Receive {
                 client,
                 packet_id: id,
                 digest,
@@ -60,20 +60,20 @@ impl Session {
     }
 
     /// Ends the handshake of a received QoS 2 message. Returns whether there was one with that id.
-    pub(crate) fn release(&mut self, id: PacketId, journal: &mut Journal) -> bool {
+    pub(crate) fn release(&mut self, id: PacketId, commits: &mut CommitBuffer) -> bool {
         let was_received = self.received.remove(&id).is_some();
         if was_received {
-            self.journal(journal).record(|client| Record::Release { client, packet_id: id });
+            self.commits(commits).record(|client| Record::Release { client, packet_id: id });
         }
         was_received
     }
 
     /// Forgets all received packet ids, because the other side forgot them. Returns their number.
-    pub(crate) fn forget_received(&mut self, journal: &mut Journal) -> usize {
-        self.drop_held(journal);
+    pub(crate) fn forget_received(&mut self, commits: &mut CommitBuffer) -> usize {
+        self.drop_held(commits);
         let ids = std::mem::take(&mut self.received);
         for id in ids.keys() {
-            self.journal(journal).record(|client| Record::Release { client, packet_id: *id });
+            self.commits(commits).record(|client| Record::Release { client, packet_id: *id });
         }
         ids.len()
     }

@@ -26,7 +26,7 @@ impl Broker {
             let message = Message { expires_at, ..Message::clone(message) };
             self.publish_message(message, Some(&Publisher::of(key, client)));
         }
-        self.sessions[key].set_will(None, &mut self.journal);
+        self.sessions[key].set_will(None, &mut self.commits);
     }
 
     /// Checks the will in a CONNECT against the broker's limits. [MQTT-3.2.2-12, -13]

@@ -57,13 +57,13 @@ impl Broker {
         {
             return false;
         }
-        if self.sessions[key].receive(id, publish, &mut self.journal) {
+        if self.sessions[key].receive(id, publish, &mut self.commits) {
             let numbered =
                 self.assign_id(self.new_message(publish, publish.topic.clone(), publish.qos));
             let session = &mut self.sessions[key];
-            self.journal.add_ref(&numbered, session.persistent);
+            self.commits.add_ref(&numbered, session.persistent);
             if let Some(replaced) = session.held.insert(id, numbered) {
-                self.journal.remove_ref(&replaced, session.persistent);
+                self.commits.remove_ref(&replaced, session.persistent);
             }
         }
         self.send(conn, Packet::PubRec(id.into()), true);
@@ -73,7 +73,7 @@ impl Broker {
     /// Passes on the message for which PUBREL has come.
     pub(in crate::broker) fn publish_held(&mut self, conn: ConnId, key: SessionKey, id: PacketId) {
         let Some(held) = self.sessions[key].held.remove(&id) else { return };
-        self.journal.remove_ref(&held, self.sessions[key].persistent);
+        self.commits.remove_ref(&held, self.sessions[key].persistent);
         let publish =
             make_publish(&held, QoS::ExactlyOnce, held.message.retain, &[], false, self.now);
         let publish = Publish { packet_id: Some(id), ..publish };

@@ -1,5 +1,5 @@
 //! The session of one client, or of one of the broker's own bridges. The setters also record each
-//! change of a persistent session in the journal.
+//! change of a persistent session in the commit buffer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +7,10 @@ use std::time::Duration;
 use super::queue::Outgoing;
 use crate::broker::access::Login;
 use crate::broker::ids::{BridgeNumber, ConnId};
+use crate::broker::storage::commit_buffer::{CommitBuffer, SessionCommits};
 use crate::broker::storage::durable::{
     Digest, Expiry, Record, SessionKind, StoredSession, StoredWill, Subscription,
 };
-use crate::broker::storage::journal::{Journal, SessionJournal};
 use crate::broker::storage::numbered::NumberedMessage;
 use crate::defect;
 use crate::defect::Defect;
@@ -131,17 +131,18 @@ impl Session {
         }
     }
 
-    /// Borrows the outgoing queue together with the journal that its methods need.
-    pub(crate) fn outgoing_and_journal<'a>(
+    /// Borrows the outgoing queue together with the commit buffer that its methods need.
+    pub(crate) fn outgoing_and_commits<'a>(
         &'a mut self,
-        journal: &'a mut Journal,
-    ) -> (&'a mut Outgoing, SessionJournal<'a>) {
-        let log = SessionJournal { journal, client: &self.client, persistent: self.persistent };
-        (&mut self.outgoing, log)
+        commits: &'a mut CommitBuffer,
+    ) -> (&'a mut Outgoing, SessionCommits<'a>) {
+        let commits =
+            SessionCommits { buffer: commits, client: &self.client, persistent: self.persistent };
+        (&mut self.outgoing, commits)
     }
 
-    pub(crate) fn journal<'a>(&'a self, journal: &'a mut Journal) -> SessionJournal<'a> {
-        SessionJournal { journal, client: &self.client, persistent: self.persistent }
+    pub(crate) fn commits<'a>(&'a self, commits: &'a mut CommitBuffer) -> SessionCommits<'a> {
+        SessionCommits { buffer: commits, client: &self.client, persistent: self.persistent }
     }
 
     pub(crate) fn begin_connection(&mut self, conn: ConnId) {
@@ -154,10 +155,10 @@ impl Session {
         }
     }
 
-    pub(crate) fn end_connection(&mut self, journal: &mut Journal) {
+    pub(crate) fn end_connection(&mut self, commits: &mut CommitBuffer) {
         self.conn = None;
-        let (outgoing, mut log) = self.outgoing_and_journal(journal);
-        outgoing.disconnected(&mut log);
+        let (outgoing, mut commits) = self.outgoing_and_commits(commits);
+        outgoing.disconnected(&mut commits);
     }
 
     /// Sets how long it outlives its connection, and if it has none, when it ends.
@@ -165,12 +166,12 @@ impl Session {
         &mut self,
         expiry: Expiry,
         ends_at: Option<Duration>,
-        journal: &mut Journal,
+        commits: &mut CommitBuffer,
     ) {
         if (self.expiry, self.ends_at) != (expiry, ends_at) {
             self.expiry = expiry;
             self.ends_at = ends_at;
-            self.journal(journal).record(|client| Record::SessionExpiry {
+            self.commits(commits).record(|client| Record::SessionExpiry {
                 client,
                 expiry,
                 ends_at,
@@ -179,30 +180,30 @@ impl Session {
     }
 
     /// Sets the will. It is stored even if the session is not: after a crash, it must still be published.
-    pub(crate) fn set_will(&mut self, will: Option<Will>, journal: &mut Journal) {
+    pub(crate) fn set_will(&mut self, will: Option<Will>, commits: &mut CommitBuffer) {
         if self.will.is_none() && will.is_none() {
             return;
         }
         let was_stored = self.persistent || self.has_stored_will;
         let stored = will.as_ref().map(|will| will.stored);
-        let is_stored = self.persistent || will.is_some() && journal.stores_wills();
+        let is_stored = self.persistent || will.is_some() && commits.stores_wills();
         if let Some(will) = &will {
-            journal.add_ref(&will.numbered, is_stored);
+            commits.add_ref(&will.numbered, is_stored);
         }
         let client = || self.client.clone();
         // The store keeps wills only in sessions, so it gets a session that expires at once.
         if is_stored && !was_stored {
-            journal.record(Record::OpenSession { client: client(), kind: SessionKind::Client });
+            commits.record(Record::OpenSession { client: client(), kind: SessionKind::Client });
             let expiry = Expiry::Seconds(0);
-            journal.record(Record::SessionExpiry { client: client(), expiry, ends_at: None });
+            commits.record(Record::SessionExpiry { client: client(), expiry, ends_at: None });
         }
         if is_stored {
-            journal.record(Record::Will { client: client(), will: stored });
+            commits.record(Record::Will { client: client(), will: stored });
         } else if was_stored {
-            journal.record(Record::DropSession { client: client() });
+            commits.record(Record::DropSession { client: client() });
         }
         if let Some(previous) = &self.will {
-            journal.remove_ref(&previous.numbered, was_stored);
+            commits.remove_ref(&previous.numbered, was_stored);
         }
         self.has_stored_will = is_stored && !self.persistent;
         self.will = will;
@@ -214,35 +215,39 @@ impl Session {
     }
 
     /// Drops the QoS 2 messages that were to be passed on at their PUBREL.
-    pub(crate) fn drop_held(&mut self, journal: &mut Journal) {
+    pub(crate) fn drop_held(&mut self, commits: &mut CommitBuffer) {
         for held in std::mem::take(&mut self.held).values() {
-            journal.remove_ref(held, self.persistent);
+            commits.remove_ref(held, self.persistent);
         }
     }
 
     /// Sets the rules by which a bridge's remote broker got the retained messages.
-    pub(crate) fn set_retained_sent_for(&mut self, rules: Option<Digest>, journal: &mut Journal) {
+    pub(crate) fn set_retained_sent_for(
+        &mut self,
+        rules: Option<Digest>,
+        commits: &mut CommitBuffer,
+    ) {
         if self.retained_sent_for != rules {
             self.retained_sent_for = rules;
-            self.journal(journal).record(|client| Record::BridgeRetainedSent { client, rules });
+            self.commits(commits).record(|client| Record::BridgeRetainedSent { client, rules });
         }
     }
 
     /// An unconfirmed session is stored as one that has missed retained messages, although it has no
     /// subscription. That of a peer needs no record: a peer always subscribes.
-    pub(crate) fn set_unconfirmed(&mut self, is_unconfirmed: bool, journal: &mut Journal) {
+    pub(crate) fn set_unconfirmed(&mut self, is_unconfirmed: bool, commits: &mut CommitBuffer) {
         let has_changed =
             std::mem::replace(&mut self.is_unconfirmed, is_unconfirmed) != is_unconfirmed;
         if has_changed && self.persistent && !self.outgoing.for_peer {
             let client = self.client.clone();
-            journal.record_lazily(Record::MissedRetained { client, missed: is_unconfirmed });
+            commits.record_lazily(Record::MissedRetained { client, missed: is_unconfirmed });
         }
     }
 
-    pub(crate) fn set_missed_retained(&mut self, missed: bool, journal: &mut Journal) {
+    pub(crate) fn set_missed_retained(&mut self, missed: bool, commits: &mut CommitBuffer) {
         if self.missed_retained != missed {
             self.missed_retained = missed;
-            self.journal(journal).record(|client| Record::MissedRetained { client, missed });
+            self.commits(commits).record(|client| Record::MissedRetained { client, missed });
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The messages that retained messages, deliveries and wills refer to, each counted once. Their
 //! sizes are running sums, so that reading them needs no iteration.
 //!
-//! The journal uses the counts to store a message with its first durable reference, and to delete
+//! The commit buffer uses the counts to store a message with its first durable reference, and to delete
 //! it with the last one. The sizes are for `memory_limit` and the statistics under `$SYS`.
 
 use hashbrown::HashMap;

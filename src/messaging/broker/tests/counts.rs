@@ -26,7 +26,7 @@ pub(crate) fn assert_consistent(broker: &Broker) {
             bodies.add_ref(&will.numbered, durable);
         }
     }
-    assert_eq!(broker.journal.message_refs, bodies);
+    assert_eq!(broker.commits.message_refs, bodies);
     // At most one timer for each connection, session and bridge, one for retained messages, and one
     // for the statistics.
     let timer_owners =

@@ -57,10 +57,10 @@ fn uncommitted_records_do_not_grow_while_the_store_fails() {
         bench.send(conn, retain(publish("t", "x", Q0, 0)));
         bench.cut(conn);
         if round == 10 {
-            waiting_after_round_10 = bench.broker.journal.waiting();
+            waiting_after_round_10 = bench.broker.commits.waiting();
         }
     }
-    assert_eq!(bench.broker.journal.waiting(), waiting_after_round_10);
+    assert_eq!(bench.broker.commits.waiting(), waiting_after_round_10);
 }
 
 #[test]

@@ -7,7 +7,7 @@
 
 use twinboard_configuration::conf::mosquitto::Config;
 use twinboard_configuration::conf::mosquitto::log::LogType;
-use twinboard_configuration::conf::reach::{Login, Reach};
+use twinboard_configuration::conf::reach::{ListenerReach, Login};
 use twinboard_messaging::broker::transport::Protocol;
 
 use super::log::Log;
@@ -34,7 +34,7 @@ pub(in crate::cli) fn log_admission(log: &mut Log, conf: &Config, default_port: 
     warn_of_open_http(log, &ports);
 }
 
-fn warn_of_open_http(log: &mut Log, ports: &[Reach]) {
+fn warn_of_open_http(log: &mut Log, ports: &[ListenerReach]) {
     let (http, mqtt): (Vec<_>, Vec<_>) = ports.iter().partition(|reach| is_http(reach));
     for open in http.iter().filter(|reach| reach.login == Login::None) {
         let difference = if mqtt.iter().any(|reach| reach.login != Login::None) {
@@ -52,12 +52,12 @@ fn warn_of_open_http(log: &mut Log, ports: &[Reach]) {
     }
 }
 
-fn is_http(reach: &Reach) -> bool {
+fn is_http(reach: &ListenerReach) -> bool {
     reach.listener.transport.protocol == Protocol::Http
 }
 
 /// The end of a port's line: which clients it accepts.
-fn admitted(conf: &Config, reach: &Reach) -> &'static str {
+fn admitted(conf: &Config, reach: &ListenerReach) -> &'static str {
     let users = conf.settings.access.at(Some(reach.listener.port)).users.as_ref();
     let has_users = users.is_some_and(|users| !users.is_empty());
     match reach.login {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::PacketEvent;
-use twinboard_execution::verdict::account::{Cause, Reason, SubscriberName, Via, Wait};
+use twinboard_execution::verdict::account::{HopCause, Reason, SubscriberName, Via, Wait};
 use twinboard_execution::verdict::journey::text::starts_clean;
 use twinboard_execution::verdict::journey::{HopState, Loss};
 use twinboard_execution::world::reading::handshake::{
@@ -237,7 +237,7 @@ pub(crate) fn outcome(
 }
 
 /// Why a subscriber lacks a message that its broker has.
-fn later_cause(system: &System, name: &SubscriberName, cause: &Cause) -> String {
+fn later_cause(system: &System, name: &SubscriberName, cause: &HopCause) -> String {
     let words = cause.about(&name.to_string());
     if cause.reason != Reason::Wait(Wait::Queued) || cause.via != Via::Subscriber {
         return words;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::conf::advice::allow::AllowedLine;
 use crate::conf::advice::correction::Corrections;
 use crate::conf::mosquitto::plugin::Plugin;
-use crate::conf::reach::Reach;
+use crate::conf::reach::ListenerReach;
 use crate::conf::site::{Image, Site};
 
 /// The values of the options for which the released settings types have no field.
@@ -89,7 +89,7 @@ pub struct Deployment {
     pub is_without_journal: bool,
     /// The authority of its certificate, if it runs outside the lab and has TLS.
     pub cafile: Option<PathBuf>,
-    pub reach: Vec<Reach>,
+    pub reach: Vec<ListenerReach>,
 }
 
 /// The programs of a scenario that connect to the broker.

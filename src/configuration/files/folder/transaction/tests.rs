@@ -45,7 +45,7 @@ fn kill_after(change: &Transaction, count: usize) {
 
 #[test]
 fn after_an_error_all_files_are_old_and_nothing_else_is_left() {
-    // A folder in the place of a file stops the work: before the journal is there, and after three
+    // A folder in the place of a file stops the work: before the target list is there, and after three
     // files were replaced.
     for obstacle in [".z.conf.twinboard-new", "z.conf"] {
         let (root, change) = prepared();
@@ -73,22 +73,22 @@ fn after_a_kill_all_files_are_new() {
 fn what_a_kill_leaves_behind_replaces_no_later_edit() {
     let edits = [("b.conf", "mine"), ("z.conf", "mine")];
     let expected: BTreeMap<String, _> = texts(&[&NEW[..], &edits].concat());
-    // The journal of an older release lists only paths. Then an edit is recognized by its time.
-    for is_old_journal in [false, true] {
+    // The target list of an older release lists only paths. Then an edit is recognized by its time.
+    for is_old_list in [false, true] {
         let (root, change) = prepared();
         kill_after(&change, 1);
         let path = |name: &str| real(&root.path().join(name));
-        if is_old_journal {
+        if is_old_list {
             let lines = NEW.map(|(name, _)| format!("{}\n", path(name).display()));
-            fs::write(path(JOURNAL), lines.concat()).expect("a journal");
+            fs::write(path(TARGET_LIST), lines.concat()).expect("a target list");
         }
         for (name, text) in edits {
             fs::write(path(name), text).expect("an edit");
         }
-        // With today's journal, an edit must survive even if its file has an old time.
+        // With today's target list, an edit must survive even if its file has an old time.
         let earlier = SystemTime::UNIX_EPOCH;
         let later = SystemTime::now() + Duration::from_mins(1);
-        let edited_at = if is_old_journal { later } else { earlier };
+        let edited_at = if is_old_list { later } else { earlier };
         for (name, time) in
             [("scenario.toml", earlier), ("b.conf", edited_at), ("z.conf", edited_at)]
         {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::Config;
-use crate::conf::reach::{Login, Reach};
+use crate::conf::reach::{ListenerReach, Login};
 use crate::conf::site::Source;
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -52,7 +52,7 @@ fn find(system: &System, found: &mut Findings) {
 
 /// The advice for an open listener. `is_bridge_target` says that a bridge connects to the
 /// broker over the network, so that the port cannot be limited to this machine.
-fn how_to_close(conf: &Config, reach: &Reach, is_bridge_target: bool) -> Correction {
+fn how_to_close(conf: &Config, reach: &ListenerReach, is_bridge_target: bool) -> Correction {
     let port = reach.listener.port;
     let access = conf.settings.access.at(Some(port));
     let has_users = access.users.is_some();

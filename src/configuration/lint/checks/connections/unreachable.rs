@@ -11,7 +11,7 @@ use twinboard_messaging::broker::transport::Protocol;
 use super::never_connects;
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::{ADD_TLS, Config, Listener, TLS_PORT};
-use crate::conf::reach::{Login, Reach};
+use crate::conf::reach::{ListenerReach, Login};
 use crate::conf::site::{Container, Effect, Lead, Site, Source};
 use crate::files::discover::compose::CONF;
 use crate::lint::system::{Link, Node};
@@ -212,7 +212,7 @@ fn open_bind_address(conf: &Config, line: usize) -> Option<Correction> {
 }
 
 /// What opens a port that only the broker's own machine can reach.
-fn how_to_open(conf: &Config, reach: &Reach) -> Correction {
+fn how_to_open(conf: &Config, reach: &ListenerReach) -> Correction {
     let Listener { port, line, .. } = reach.listener;
     if let Some(correction) = open_bind_address(conf, line) {
         return correction;
@@ -317,7 +317,7 @@ fn address_problem<'a>(
 /// bridge.
 fn listener_problem(
     remote: &Node,
-    reach: &Reach,
+    reach: &ListenerReach,
     address: &Address,
     has_tls: bool,
 ) -> Option<(String, Correction)> {

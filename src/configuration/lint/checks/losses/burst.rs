@@ -4,7 +4,7 @@
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::QoS;
 
-use crate::experiment::{Cause, QUEUED};
+use crate::experiment::{LossCause, QUEUED};
 use crate::lint::fix::proposals;
 use crate::lint::{Check, Findings, Severity, System};
 
@@ -31,7 +31,7 @@ fn find(system: &System, found: &mut Findings) {
     let links: Vec<_> = system.links().collect();
     for link in &links {
         for way in system.ways(link).into_iter().filter(|way| way.qos > QoS::AtMostOnce) {
-            let Some(cause @ Cause::Dropped(reason)) = way.outcome.cause else { continue };
+            let Some(cause @ LossCause::Dropped(reason)) = way.outcome.cause else { continue };
             let unless = if link.remote_node.is_none() && reason == DropReason::InFlight {
                 ", if the remote broker is mosquitto"
             } else {

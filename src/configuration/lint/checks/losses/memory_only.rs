@@ -9,7 +9,7 @@ use twinboard_messaging::mqtt::QoS;
 use crate::conf::advice::correction::{Action, Correction};
 use crate::conf::mosquitto::Config;
 use crate::conf::site::Source;
-use crate::experiment::{Cause, Ending, of_broker};
+use crate::experiment::{Ending, LossCause, of_broker};
 use crate::lint::fix::proposals;
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
@@ -74,8 +74,8 @@ fn check_queueing_broker(system: &System, node: usize, link: &Link<'_>, found: &
         return;
     }
     let cause = of_broker(&conf.settings, Ending::Kill).cause;
-    let Some(cause @ (Cause::NoPersistence | Cause::NotSavedYet)) = cause else { return };
-    let when = if cause == Cause::NoPersistence {
+    let Some(cause @ (LossCause::NoPersistence | LossCause::NotSavedYet)) = cause else { return };
+    let when = if cause == LossCause::NoPersistence {
         "stops, because it does not save them to disk"
     } else {
         "is killed or loses its power, because mosquitto saves them only at intervals"
@@ -98,13 +98,13 @@ fn check_queueing_broker(system: &System, node: usize, link: &Link<'_>, found: &
         what,
         if plugin.is_some() {
             "see the options of the persistence plugin"
-        } else if cause == Cause::NoPersistence {
+        } else if cause == LossCause::NoPersistence {
             "write `persistence true`; a service's main file needs a `persistence_location`"
         } else {
             "a shorter `autosave_interval` loses less, and costs more writes"
         },
     );
-    if cause == Cause::NoPersistence {
+    if cause == LossCause::NoPersistence {
         for changes in proposals::for_broker(system, node, cause) {
             found.propose(changes);
         }

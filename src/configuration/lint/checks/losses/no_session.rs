@@ -5,7 +5,7 @@
 
 use twinboard_messaging::mqtt::Direction;
 
-use crate::experiment::{Cause, Way};
+use crate::experiment::{LossCause, Way};
 use crate::lint::fix::Change;
 use crate::lint::fix::proposals;
 use crate::lint::system::Link;
@@ -29,7 +29,7 @@ fn find(system: &System, found: &mut Findings) {
         let settings = link.settings;
         let mut ways = system.ways(&link);
         check_new_container(system, &link, &ways, found);
-        ways.retain(|way| way.outcome.cause == Some(Cause::CleanSession));
+        ways.retain(|way| way.outcome.cause == Some(LossCause::CleanSession));
         let loses = |direction| ways.iter().any(|way| way.direction == direction);
         let loses_incoming = loses(Direction::In);
         let loses_outgoing = loses(Direction::Out);
@@ -40,7 +40,8 @@ fn find(system: &System, found: &mut Findings) {
             (false, false) => continue,
         };
         let lacks_expiry = proposals::lacks_expiry(&link) && loses_incoming;
-        let proposals = proposals::for_bridge(system, &links, &link, &ways, Cause::CleanSession);
+        let proposals =
+            proposals::for_bridge(system, &links, &link, &ways, LossCause::CleanSession);
         let Some(Change::Bridge(_, first)) = proposals[0].first() else { continue };
         let (option, _) = first.line();
         let line = link.lines.line_or_start(option);

@@ -11,7 +11,7 @@ use twinboard_messaging::mqtt::{Filter, QoS};
 use super::search::{Finding, Receiver, Search};
 use crate::trace::{Endpoint, PacketOutcome};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Cause, Doubt, Miss, Reason, SubscriberName, Wait};
+use crate::verdict::account::{Doubt, HopCause, Miss, Reason, SubscriberName, Wait};
 use crate::verdict::journey::{HopState, Loss};
 use crate::verdict::ledger::journey_log::JourneyRecord;
 use crate::verdict::ledger::{
@@ -66,7 +66,7 @@ impl<'a> Hop<'a> {
             reason = reason.but_retained();
         }
         let broker = self.message.broker.clone();
-        Some(Finding::Cause(Cause { reason, broker, via: self.to.via.clone() }))
+        Some(Finding::Cause(HopCause { reason, broker, via: self.to.via.clone() }))
     }
 
     /// Whether the broker has had the time and the room to send the message.

@@ -9,10 +9,10 @@ use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 use twinboard_messaging::mqtt::Topic;
 
-use super::reach::Reach;
+use super::reach::MessageReach;
 use super::subscribers::Subscribers;
 
-use crate::verdict::account::{Account, Cause, Exception, Reason, Receipts, SubscriberId, Wait};
+use crate::verdict::account::{Account, Exception, HopCause, Reason, Receipts, SubscriberId, Wait};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
@@ -52,7 +52,7 @@ pub(super) struct Published {
 pub(super) struct Attempt {
     pub journey: JourneyKey,
     pub publisher: SessionKey,
-    pub reach: Arc<Reach>,
+    pub reach: Arc<MessageReach>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,7 +70,7 @@ pub(super) struct Item {
     pub extra_copies: u64,
     pub retained_copies: u64,
     /// Why it has not arrived, or has arrived again.
-    pub cause: Option<Arc<Cause>>,
+    pub cause: Option<Arc<HopCause>>,
 }
 
 impl Item {
@@ -83,7 +83,7 @@ impl Item {
     }
 
     fn exception(&self, example: JourneyKey) -> Option<Exception> {
-        let cause = Cause::clone(self.cause.as_ref()?);
+        let cause = HopCause::clone(self.cause.as_ref()?);
         let Self { extra_copies, retained_copies, .. } = *self;
         Some(Exception { cause, messages: 1, extra_copies, retained_copies, example })
     }
@@ -121,7 +121,7 @@ impl SharedItems {
         &'a self,
         key: JourneyKey,
         account: &'a Account,
-    ) -> impl Iterator<Item = (SubscriberId, &'a Cause)> {
+    ) -> impl Iterator<Item = (SubscriberId, &'a HopCause)> {
         let items = self.0.get(key.0).into_iter().flat_map(|message| &message.items);
         items.filter_map(move |item| {
             let cause = if item.is_open() {

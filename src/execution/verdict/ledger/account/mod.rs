@@ -390,7 +390,7 @@ impl Ledger {
     #[doc(hidden)]
     pub fn items(
         &self,
-    ) -> Vec<(SessionKey, super::session::Content, Option<crate::verdict::account::Cause>)> {
+    ) -> Vec<(SessionKey, super::session::Content, Option<crate::verdict::account::HopCause>)> {
         let search = Search::new(self, None);
         let journeys = self.journeys();
         let mut all = Vec::new();

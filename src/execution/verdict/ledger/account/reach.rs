@@ -19,7 +19,7 @@ const MAX_STOPS: usize = 1_000;
 const MAX_CACHED: usize = 1_000;
 
 #[derive(Debug)]
-pub(super) struct Reach {
+pub(super) struct MessageReach {
     /// The first one is where the message is published.
     pub stops: Vec<Stop>,
     pub targets: Vec<Target>,
@@ -59,7 +59,7 @@ pub(super) struct Target {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reaches {
     /// By the topic, the broker, and the bridge that has brought the message from outside.
-    cache: BTreeMap<(Topic, Endpoint, Option<CableName>), Arc<Reach>>,
+    cache: BTreeMap<(Topic, Endpoint, Option<CableName>), Arc<MessageReach>>,
     /// The logins of bridges, by their sessions at their remote brokers.
     logins: BTreeMap<SessionKey, Login>,
 }
@@ -77,14 +77,14 @@ impl Reaches {
 }
 
 impl Ledger {
-    pub(super) fn reach(&mut self, publisher: &SessionKey, topic: &Topic) -> Arc<Reach> {
+    pub(super) fn reach(&mut self, publisher: &SessionKey, topic: &Topic) -> Arc<MessageReach> {
         let came_by = self.behind_bridge(publisher).map(|(_, cable)| cable.clone());
         let key = (topic.clone(), publisher.broker.clone(), came_by);
         if let Some(reach) = self.book.reaches.cache.get(&key) {
             return Arc::clone(reach);
         }
         let stops = self.stops(&publisher.broker, topic, key.2.as_ref());
-        let reach = Arc::new(Reach { targets: self.targets(&stops), stops });
+        let reach = Arc::new(MessageReach { targets: self.targets(&stops), stops });
         if self.book.reaches.cache.len() >= MAX_CACHED {
             self.book.reaches.invalidate();
         }

@@ -6,7 +6,7 @@ use twinboard_messaging::mqtt::QoS;
 
 use super::items::Published;
 use crate::trace::{Entry, Event, PacketEvent};
-use crate::verdict::account::{Cause, Reason, Repeat, Via};
+use crate::verdict::account::{HopCause, Reason, Repeat, Via};
 use crate::verdict::ledger::{Delivery, Ledger, Message};
 
 /// This many hops of a message are searched. One in a loop has no first.
@@ -38,12 +38,14 @@ impl Ledger {
     }
 
     /// A cause on the hop that has brought a message to its broker.
-    pub(super) fn cause_before(&self, message: &Message, reason: Reason) -> Cause {
+    pub(super) fn cause_before(&self, message: &Message, reason: Reason) -> HopCause {
         match self.behind_bridge(&message.publisher_key()) {
-            Some((from, cable)) => {
-                Cause { reason, broker: from.clone(), via: self.via_bridge(cable, &message.broker) }
-            }
-            None => Cause { reason, broker: message.broker.clone(), via: Via::Publisher },
+            Some((from, cable)) => HopCause {
+                reason,
+                broker: from.clone(),
+                via: self.via_bridge(cable, &message.broker),
+            },
+            None => HopCause { reason, broker: message.broker.clone(), via: Via::Publisher },
         }
     }
 
@@ -52,7 +54,7 @@ impl Ledger {
         &self,
         message: &Message,
         delivery: &Delivery,
-    ) -> Option<Cause> {
+    ) -> Option<HopCause> {
         let first = self.way_back(message).last()?;
         if !first.retain {
             return None;
@@ -63,7 +65,7 @@ impl Ledger {
         {
             let broker = message.broker.clone();
             let via = Via::LinkTo(broker.clone());
-            return Some(Cause { reason: Reason::RetainedAgain, broker, via });
+            return Some(HopCause { reason: Reason::RetainedAgain, broker, via });
         }
         let is_copy =
             first.parent.is_none() && self.behind_bridge(&first.publisher_key()).is_some();
@@ -96,8 +98,8 @@ impl Ledger {
         published: &Published,
         event: &PacketEvent,
         delivery: Option<(&Message, &Delivery)>,
-    ) -> Cause {
-        let on_last_hop = |repeat| Cause {
+    ) -> HopCause {
+        let on_last_hop = |repeat| HopCause {
             reason: Reason::Repeat(repeat),
             broker: self.broker_of(event.sender()),
             via: Via::Subscriber,
@@ -140,7 +142,7 @@ impl Ledger {
 
     /// The cause, if the broker of `message` has got it more than once. `all` are its copies at all
     /// brokers.
-    fn repeat_before(&self, message: &Message, all: &[&Message]) -> Option<Cause> {
+    fn repeat_before(&self, message: &Message, all: &[&Message]) -> Option<HopCause> {
         let here = || all.iter().filter(|other| other.broker == message.broker);
         if let Some(resent) = here().find(|other| other.passed_on > 1) {
             let repeat = reason_of_resend(resent.last_publish()?);

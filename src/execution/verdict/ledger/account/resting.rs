@@ -15,7 +15,7 @@ use super::Book;
 use super::items::Item;
 use super::search::{Finding, Search};
 use crate::trace::{Endpoint, Event};
-use crate::verdict::account::{Cause, Reason, SubscriberId, Via, Wait};
+use crate::verdict::account::{HopCause, Reason, SubscriberId, Via, Wait};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{DeliveryStatus, Ledger, MessageKey, Session, SessionKey};
 
@@ -93,7 +93,7 @@ impl Ledger {
     }
 
     /// The session for which an item is queued, if nothing else decides what becomes of it.
-    fn only_queue_of(&self, key: JourneyKey, item: &Item, cause: &Cause) -> Option<&SessionKey> {
+    fn only_queue_of(&self, key: JourneyKey, item: &Item, cause: &HopCause) -> Option<&SessionKey> {
         let [attempt] = &self.book.items.get(key)?.attempts[..] else { return None };
         let record = self.journeys.log().records.get(key.0)?;
         let mut messages = record.messages.iter().filter_map(|key| self.messages.get(*key));

@@ -14,7 +14,7 @@ use super::subscribers::{Identity, Subscriber};
 use super::will_hop::WillHop;
 use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Cause, Doubt, Miss, Outcome, Reason, SubscriberId, Via, Wait};
+use crate::verdict::account::{Doubt, HopCause, Miss, Outcome, Reason, SubscriberId, Via, Wait};
 use crate::verdict::journey::{JourneyKey, Refusal};
 use crate::verdict::ledger::journey_log::JourneyRecord;
 use crate::verdict::ledger::journeys::HopStates;
@@ -26,7 +26,7 @@ use crate::verdict::quirks::Quirk;
 pub(super) enum Finding {
     /// The subscriber has acknowledged it, although no receipt was seen.
     Received,
-    Cause(Cause),
+    Cause(HopCause),
     /// It does not count for now, because the subscriber is leaving.
     NotCounted,
     /// An ACL forbids it, so the subscriber should not get it after all.
@@ -163,7 +163,7 @@ impl<'a> Search<'a> {
         if item.is_in_voluntary_gap && best.as_ref().is_some_and(|it| it.is(Outcome::Missed)) {
             let broker = subscriber.account.session.broker.clone();
             let reason = Reason::Miss(Miss::Left);
-            return Some(Finding::Cause(Cause { reason, broker, via: Via::Subscriber }));
+            return Some(Finding::Cause(HopCause { reason, broker, via: Via::Subscriber }));
         }
         best
     }
@@ -172,7 +172,7 @@ impl<'a> Search<'a> {
         let present = &subscriber.account.session;
         let unknown = |doubt| {
             let broker = present.broker.clone();
-            Finding::Cause(Cause { reason: Reason::Doubt(doubt), broker, via: Via::Subscriber })
+            Finding::Cause(HopCause { reason: Reason::Doubt(doubt), broker, via: Via::Subscriber })
         };
         if !self.ledger.saw_all_packets() {
             return Some(unknown(Doubt::NotRecorded));
@@ -269,7 +269,7 @@ impl Walk<'_> {
 
     fn on_first_hop(&self, reason: Reason) -> Finding {
         let broker = self.attempt.publisher.broker.clone();
-        Finding::Cause(Cause { reason, broker, via: Via::Publisher })
+        Finding::Cause(HopCause { reason, broker, via: Via::Publisher })
     }
 
     /// The publisher's PUBLISH was lost.
@@ -349,7 +349,7 @@ impl Walk<'_> {
         }
         let reason = Reason::Miss(Miss::Refused(refusal));
         let via = self.search.ledger.cause_before(message, reason).via;
-        Some(Finding::Cause(Cause { reason, broker: message.broker.clone(), via }))
+        Some(Finding::Cause(HopCause { reason, broker: message.broker.clone(), via }))
     }
 
     /// What has become of a message for which its sender is still responsible.

@@ -6,7 +6,7 @@ use twinboard_messaging::mqtt::QoS;
 
 use super::search::{Finding, Receiver};
 use crate::trace::{Event, PacketOutcome};
-use crate::verdict::account::{Cause, Doubt, Miss, Reason, SubscriberName, Wait};
+use crate::verdict::account::{Doubt, HopCause, Miss, Reason, SubscriberName, Wait};
 use crate::verdict::journey::{HopState, JourneyKey, Loss};
 use crate::verdict::ledger::journey_log::{JourneyRecord, PublishedWill};
 use crate::verdict::ledger::{Ledger, Session};
@@ -46,7 +46,7 @@ impl<'a> WillHop<'a> {
         if reason == Reason::Miss(Miss::Dropped(DropReason::NotAllowed)) {
             return Finding::Forbidden;
         }
-        Finding::Cause(Cause { reason, broker: will.broker.clone(), via: to.via.clone() })
+        Finding::Cause(HopCause { reason, broker: will.broker.clone(), via: to.via.clone() })
     }
 
     /// `session` is the receiver's present one.

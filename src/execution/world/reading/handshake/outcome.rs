@@ -6,7 +6,7 @@ use twinboard_messaging::mqtt::{PacketKind, QoS};
 
 use super::{Handshake, Occasion, Passage, ReceiverAction, Step, Stop};
 use crate::verdict::account::{
-    Cause, Outcome, Reason, Receipts, SubscriberAccount, SubscriberId, SubscriberName, Wait,
+    HopCause, Outcome, Reason, Receipts, SubscriberAccount, SubscriberId, SubscriberName, Wait,
 };
 use crate::verdict::journey::{HopState, Journey};
 use crate::world::Snapshot;
@@ -20,7 +20,7 @@ pub struct Explanation {
     /// The subscribers that have missed the message.
     pub missed_by: Vec<SubscriberId>,
     /// Why subscribers lack the message although this hop has delivered it to their broker.
-    pub later_causes: Vec<(SubscriberName, Cause)>,
+    pub later_causes: Vec<(SubscriberName, HopCause)>,
     /// Those that have got it from that broker only as its retained message, each with what had
     /// become of the live one.
     pub served_later: Vec<(SubscriberName, Option<HopState>)>,
@@ -94,7 +94,7 @@ impl Handshake {
     }
 
     /// Why a subscriber lacks its message, unless that is still in flight.
-    fn cause_for(&self, snapshot: &Snapshot, subscriber: &SubscriberAccount) -> Option<Cause> {
+    fn cause_for(&self, snapshot: &Snapshot, subscriber: &SubscriberAccount) -> Option<HopCause> {
         let (key, lab) = (self.journey?, &snapshot.lab);
         let mut counted = lab.journeys.exceptions(key, &lab.account);
         let counted = counted.find(|(other, _)| other.id == subscriber.id).map(|(_, it)| it);

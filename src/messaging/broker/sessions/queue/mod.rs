@@ -23,10 +23,10 @@ use crate::broker::monitoring::status::{MAX_WAITING, WaitingMessage};
 use crate::broker::settings::Limits;
 use crate::broker::settings::differences::Difference;
 use crate::broker::shrink::Shrink;
+use crate::broker::storage::commit_buffer::SessionCommits;
 use crate::broker::storage::durable::{
     MessageId, Record, SessionKind, Stage, StoredDelivery, StoredSession,
 };
-use crate::broker::storage::journal::SessionJournal;
 use crate::broker::storage::numbered::NumberedMessage;
 use crate::defect;
 use crate::defect::Defect;
@@ -198,11 +198,11 @@ impl Outgoing {
     }
 
     /// Notes the end of the connection.
-    pub(crate) fn disconnected(&mut self, log: &mut SessionJournal) {
+    pub(crate) fn disconnected(&mut self, commits: &mut SessionCommits) {
         if self.has_qos_0() {
             for item in self.queued.iter().filter(|item| item.is_fleeting) {
                 self.queue_size.remove(item);
-                Self::record_removal(item, log);
+                Self::record_removal(item, commits);
             }
             self.queued.retain(|item| !item.is_fleeting);
         }
@@ -233,7 +233,7 @@ impl Outgoing {
     pub(crate) fn drop_expired(
         &mut self,
         now: Duration,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> Vec<(NumberedMessage, QoS)> {
         let mut dropped = Vec::new();
         if self.queue_size.expiring == 0 {
@@ -242,7 +242,7 @@ impl Outgoing {
         for item in std::mem::take(&mut self.queued) {
             if item.numbered.message.expires_at.is_some_and(|at| at <= now) {
                 self.queue_size.remove(&item);
-                Self::record_removal(&item, log);
+                Self::record_removal(&item, commits);
                 dropped.push((item.numbered, item.qos));
             } else {
                 self.queued.push_back(item);
@@ -259,7 +259,7 @@ impl Outgoing {
         ready: bool,
         limits: &Limits,
         now: Duration,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> OfferResult {
         let size = numbered.message.size_bytes();
         let at_once = ready && !self.has_waiting() && self.has_window(limits, size);
@@ -271,7 +271,7 @@ impl Outgoing {
                 return OfferResult::Full;
             }
             let Some(oldest) = self.pop_queued() else { return OfferResult::Full };
-            Self::record_removal(&oldest, log);
+            Self::record_removal(&oldest, commits);
         }
         let number = self.next_number;
         self.next_number += 1;
@@ -281,11 +281,11 @@ impl Outgoing {
         // A fleeting message only waits out a pause: it is not stored, and ends with the
         // connection.
         let is_fleeting = !at_once && qos == QoS::AtMostOnce && !limits.queue_qos0_messages;
-        log.journal.add_ref(numbered, log.persistent && !is_fleeting);
-        if log.persistent && !is_fleeting {
+        commits.buffer.add_ref(numbered, commits.persistent && !is_fleeting);
+        if commits.persistent && !is_fleeting {
             let subscription_ids = subscription_ids.clone();
             let delivery = StoredDelivery { id: numbered.id, qos, retain, subscription_ids, stage };
-            log.record(|client| Record::Queue { client, number, delivery });
+            commits.record(|client| Record::Queue { client, number, delivery });
         }
         let numbered = numbered.clone();
         let item = PendingDelivery {
@@ -304,7 +304,7 @@ impl Outgoing {
             OfferResult::Send(packet)
         } else {
             self.push_queued(item);
-            log.journal.count_change();
+            commits.buffer.count_change();
             OfferResult::Queued
         }
     }
@@ -316,10 +316,10 @@ impl Outgoing {
         limits: &Limits,
         now: Duration,
         refusal: impl Fn(&Publish) -> Option<DropReason>,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> Option<NextPacket> {
         if !self.to_resend.is_empty() {
-            return self.next_resend(limits, now, refusal, log);
+            return self.next_resend(limits, now, refusal, commits);
         }
         let front = self.queued.front()?;
         let (qos, retain) = self.accepts.lower(front.qos, front.retain);
@@ -334,7 +334,7 @@ impl Outgoing {
         item.qos = qos;
         item.retain = retain;
         if expired {
-            return Some(Self::dropped(item, DropReason::Expired, log));
+            return Some(Self::dropped(item, DropReason::Expired, commits));
         }
         if item.qos > QoS::AtMostOnce {
             item.stage = Stage::Published(self.new_packet_id());
@@ -343,40 +343,44 @@ impl Outgoing {
         if let Packet::Publish(publish) = &packet
             && let Some(reason) = refusal(publish)
         {
-            return Some(Self::dropped(item, reason, log));
+            return Some(Self::dropped(item, reason, commits));
         }
         let info = item.trace_info();
         if item.qos == QoS::AtMostOnce {
             // Mosquitto counts it as in flight, and nothing acknowledges it. [mosquitto 2.1.2, `src/database.c`]
             self.miscounted += isize::from(takes_place && self.has_window(limits, 0));
-            Self::record_removal(&item, log);
+            Self::record_removal(&item, commits);
         } else {
-            log.record(|client| Record::Advance { client, number: item.number, stage: item.stage });
+            commits.record(|client| Record::Advance {
+                client,
+                number: item.number,
+                stage: item.stage,
+            });
             self.push_in_flight(item);
         }
         Some(NextPacket::Send(packet, info))
     }
 
-    pub(crate) fn puback_received(&mut self, ack: &Ack, log: &mut SessionJournal) -> AckResult {
+    pub(crate) fn puback_received(&mut self, ack: &Ack, commits: &mut SessionCommits) -> AckResult {
         match self.find(ack.id) {
             None => AckResult::Unknown,
-            Some((index, QoS::AtLeastOnce, _)) => self.finish_with_reason(index, ack, log),
+            Some((index, QoS::AtLeastOnce, _)) => self.finish_with_reason(index, ack, commits),
             Some(_) => AckResult::WrongQos,
         }
     }
 
     /// Handles PUBREC. Unless it has an error or the wrong QoS, the caller must answer with PUBREL:
     /// without it the other side keeps the packet id for ever. [MQTT-4.3.3-4]
-    pub(crate) fn pubrec_received(&mut self, ack: &Ack, log: &mut SessionJournal) -> AckResult {
+    pub(crate) fn pubrec_received(&mut self, ack: &Ack, commits: &mut SessionCommits) -> AckResult {
         match self.find(ack.id) {
             Some((index, QoS::ExactlyOnce, Stage::Published(_))) if ack.reason.is_error() => {
-                self.finish_with_reason(index, ack, log)
+                self.finish_with_reason(index, ack, commits)
             }
             Some((index, QoS::ExactlyOnce, Stage::Published(_))) => {
                 let stage = Stage::Released(ack.id);
                 self.in_flight[index].stage = stage;
                 let number = self.in_flight[index].number;
-                log.record(|client| Record::Advance { client, number, stage });
+                commits.record(|client| Record::Advance { client, number, stage });
                 AckResult::MoreExpected
             }
             None | Some((_, QoS::ExactlyOnce, _)) => AckResult::Unknown,
@@ -384,9 +388,13 @@ impl Outgoing {
         }
     }
 
-    pub(crate) fn pubcomp_received(&mut self, id: PacketId, log: &mut SessionJournal) -> AckResult {
+    pub(crate) fn pubcomp_received(
+        &mut self,
+        id: PacketId,
+        commits: &mut SessionCommits,
+    ) -> AckResult {
         match self.find(id) {
-            Some((index, _, Stage::Released(_))) => AckResult::Done(self.finish(index, log)),
+            Some((index, _, Stage::Released(_))) => AckResult::Done(self.finish(index, commits)),
             None | Some((_, QoS::ExactlyOnce, _)) => AckResult::Unknown,
             Some(_) => AckResult::WrongQos,
         }
@@ -429,9 +437,9 @@ impl Outgoing {
         sent.chain(&self.queued).filter(is_valid).cloned().collect()
     }
 
-    pub(crate) fn clear(&mut self, log: &mut SessionJournal) {
+    pub(crate) fn clear(&mut self, commits: &mut SessionCommits) {
         for item in self.in_flight.drain(..).chain(self.queued.drain(..)) {
-            Self::record_removal(&item, log);
+            Self::record_removal(&item, commits);
         }
         self.in_flight_bytes = 0;
         self.queue_size = QueueSize::default();
@@ -471,19 +479,19 @@ impl Outgoing {
         &mut self,
         index: usize,
         ack: &Ack,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> AckResult {
         if !ack.reason.is_error() {
-            return AckResult::Done(self.finish(index, log));
+            return AckResult::Done(self.finish(index, commits));
         }
         let item = self.take_in_flight(index);
-        Self::record_removal(&item, log);
+        Self::record_removal(&item, commits);
         AckResult::Refused(item.numbered, item.qos)
     }
 
-    fn finish(&mut self, index: usize, log: &mut SessionJournal) -> MessageId {
+    fn finish(&mut self, index: usize, commits: &mut SessionCommits) -> MessageId {
         let item = self.take_in_flight(index);
-        Self::record_removal(&item, log);
+        Self::record_removal(&item, commits);
         item.numbered.id
     }
 
@@ -501,17 +509,21 @@ impl Outgoing {
         item
     }
 
-    fn dropped(item: PendingDelivery, reason: DropReason, log: &mut SessionJournal) -> NextPacket {
-        Self::record_removal(&item, log);
+    fn dropped(
+        item: PendingDelivery,
+        reason: DropReason,
+        commits: &mut SessionCommits,
+    ) -> NextPacket {
+        Self::record_removal(&item, commits);
         NextPacket::Dropped(item.numbered, item.qos, reason)
     }
 
-    fn record_removal(item: &PendingDelivery, log: &mut SessionJournal) {
+    fn record_removal(item: &PendingDelivery, commits: &mut SessionCommits) {
         let number = item.number;
         if !item.is_fleeting {
-            log.record(|client| Record::Dequeue { client, number });
+            commits.record(|client| Record::Dequeue { client, number });
         }
-        log.journal.remove_ref(&item.numbered, log.persistent && !item.is_fleeting);
+        commits.buffer.remove_ref(&item.numbered, commits.persistent && !item.is_fleeting);
     }
 
     fn push_in_flight(&mut self, item: PendingDelivery) {
@@ -538,16 +550,17 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::broker::storage::journal::Journal;
+    use crate::broker::storage::commit_buffer::CommitBuffer;
     use crate::mqtt::{ClientId, Message};
 
     /// No packet id is used twice while some messages wait for their acknowledgement and the ids
     /// wrap around.
     #[test]
     fn packet_ids_in_flight_are_not_reused() {
-        let mut journal = Journal::new(false, false);
+        let mut commits = CommitBuffer::new(false, false);
         let client = ClientId::new("c");
-        let mut log = SessionJournal { journal: &mut journal, client: &client, persistent: false };
+        let mut commits =
+            SessionCommits { buffer: &mut commits, client: &client, persistent: false };
         let mut outgoing = Outgoing::default();
         let limits = Limits::default();
         let topic = Topic::parse("t").expect("a topic");
@@ -563,7 +576,8 @@ mod tests {
         let mut used: BTreeSet<PacketId> = BTreeSet::new();
         for round in 0..200_000_u32 {
             let now = Duration::ZERO;
-            let offer = outgoing.offer(&numbered, options.clone(), true, &limits, now, &mut log);
+            let offer =
+                outgoing.offer(&numbered, options.clone(), true, &limits, now, &mut commits);
             let OfferResult::Send(Packet::Publish(publish)) = offer else { panic!("{offer:?}") };
             let id = publish.packet_id.expect("a PUBLISH with QoS 1 has a packet id");
             assert!(used.insert(id), "packet id {id} is still in flight");
@@ -571,7 +585,7 @@ mod tests {
             let stays_unacknowledged = round.is_multiple_of(10_000) && used.len() < 8;
             if !stays_unacknowledged {
                 used.remove(&id);
-                let result = outgoing.puback_received(&id.into(), &mut log);
+                let result = outgoing.puback_received(&id.into(), &mut commits);
                 assert_eq!(result, AckResult::Done(MessageId(0)));
             }
         }

@@ -7,8 +7,8 @@ use super::{Accepts, NextPacket, Outgoing};
 use crate::broker::event::DropReason;
 use crate::broker::sessions::pending_delivery::{PendingDelivery, TraceInfo};
 use crate::broker::settings::Limits;
+use crate::broker::storage::commit_buffer::SessionCommits;
 use crate::broker::storage::durable::{MessageId, Record, Stage};
-use crate::broker::storage::journal::SessionJournal;
 use crate::defect;
 use crate::defect::Defect;
 use crate::mqtt::packet::Publish;
@@ -17,7 +17,7 @@ use crate::mqtt::{Packet, PacketId, QoS};
 impl Outgoing {
     /// Starts a connection: messages in flight are sent again, before all others. [MQTT-4.4.0-1,
     /// MQTT 5.0, section 4.9]
-    pub(crate) fn resume(&mut self, accepts: Accepts, log: &mut SessionJournal) {
+    pub(crate) fn resume(&mut self, accepts: Accepts, commits: &mut SessionCommits) {
         self.accepts = accepts;
         self.is_connected = true;
         self.miscounted = 0;
@@ -29,7 +29,7 @@ impl Outgoing {
         while let Some(id) =
             self.in_flight.iter().rfind(is_too_high).and_then(PendingDelivery::packet_id)
         {
-            self.requeue(id, log);
+            self.requeue(id, commits);
         }
         self.to_resend = self.in_flight.iter().map(|item| item.number).collect();
         self.resend_as_dup = true;
@@ -49,17 +49,17 @@ impl Outgoing {
     pub(crate) fn resume_as_new(
         &mut self,
         accepts: Accepts,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> (Vec<MessageId>, usize) {
         let mut done = Vec::new();
         let is_released = |item: &PendingDelivery| matches!(item.stage, Stage::Released(_));
         while let Some(index) = self.in_flight.iter().position(is_released) {
-            done.push(self.finish(index, log));
+            done.push(self.finish(index, commits));
         }
         while defect::is_planted(Defect::BridgeDropsInFlight) && !self.in_flight.is_empty() {
-            self.finish(0, log);
+            self.finish(0, commits);
         }
-        self.resume(accepts, log);
+        self.resume(accepts, commits);
         self.resend_as_dup = false;
         (done, self.in_flight.len())
     }
@@ -69,14 +69,14 @@ impl Outgoing {
     pub(crate) fn requeue(
         &mut self,
         id: PacketId,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> Option<(TraceInfo, QoS)> {
         let (index, qos, Stage::Published(_)) = self.find(id)? else { return None };
         let mut item = self.take_in_flight(index);
         item.stage = Stage::Queued;
         let number = item.number;
         let info = item.trace_info();
-        log.record(|client| Record::Advance { client, number, stage: Stage::Queued });
+        commits.record(|client| Record::Advance { client, number, stage: Stage::Queued });
         self.queue_size.add(&item);
         // Keeps the order if several messages are put back.
         let before = self.queued.iter().take_while(|item| item.number < number).count();
@@ -91,7 +91,7 @@ impl Outgoing {
         limits: &Limits,
         now: Duration,
         refusal: impl Fn(&Publish) -> Option<DropReason>,
-        log: &mut SessionJournal,
+        commits: &mut SessionCommits,
     ) -> Option<NextPacket> {
         let number = *self.to_resend.front()?;
         let index = self.in_flight.binary_search_by_key(&number, |item| item.number);
@@ -105,11 +105,11 @@ impl Outgoing {
                     return None;
                 }
                 self.move_pubrels_first();
-                return self.next_resend(limits, now, refusal, log);
+                return self.next_resend(limits, now, refusal, commits);
             }
             if let Some(reason) = refusal(publish) {
                 let item = self.take_in_flight(index);
-                return Some(Self::dropped(item, reason, log));
+                return Some(Self::dropped(item, reason, commits));
             }
         }
         self.to_resend.pop_front();

@@ -36,11 +36,11 @@ fn reconnect_watcher(bench: &mut TestBench) -> ConnId {
 /// [MQTT-3.1.2-8, -17]
 #[test]
 fn will_is_published_when_the_broker_closes_the_connection() {
-    type Cause = fn(&mut TestBench, ConnId);
-    let violation: Cause = |bench, conn| bench.send(conn, Packet::PingResp);
-    let silence: Cause = |bench, _| bench.wait(secs(16));
+    type EndConnection = fn(&mut TestBench, ConnId);
+    let violation: EndConnection = |bench, conn| bench.send(conn, Packet::PingResp);
+    let silence: EndConnection = |bench, _| bench.wait(secs(16));
     // Mosquitto does the same.
-    let shutdown: Cause = |bench, _| bench.input(Input::Shutdown);
+    let shutdown: EndConnection = |bench, _| bench.input(Input::Shutdown);
     for cause in [violation, silence, shutdown] {
         let mut bench = TestBench::new();
         let connect = Connect { keep_alive_s: 10, ..with_will(0, will(0)) };

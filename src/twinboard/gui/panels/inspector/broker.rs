@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use egui::{Grid, Label, RichText, ScrollArea, Ui};
 use twinboard_configuration::conf::mosquitto::without_passwords;
-use twinboard_configuration::conf::reach::{COLUMNS, Reach};
+use twinboard_configuration::conf::reach::{COLUMNS, ListenerReach};
 use twinboard_configuration::system::{Broker, Command};
 use twinboard_execution::trace::{Entry, Event};
 use twinboard_execution::world::Snapshot;
@@ -129,11 +129,12 @@ pub(super) fn show_sections(
 }
 
 /// Who can reach each port of the real broker.
-fn reach(ui: &mut Ui, ports: &[Reach]) {
+fn reach(ui: &mut Ui, ports: &[ListenerReach]) {
     ScrollArea::horizontal().id_salt("reach").show(ui, |ui| {
         Grid::new("reach").striped(true).show(ui, |ui| {
-            for row in
-                [COLUMNS.map(str::to_owned)].into_iter().chain(ports.iter().map(Reach::cells))
+            for row in [COLUMNS.map(str::to_owned)]
+                .into_iter()
+                .chain(ports.iter().map(ListenerReach::cells))
             {
                 for cell in row {
                     ui.add(Label::new(cell).extend());

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_execution::verdict::account::{
-    Cause, Doubt, Miss, Outcome, Reason, Repeat, Via, Wait,
+    Doubt, HopCause, Miss, Outcome, Reason, Repeat, Via, Wait,
 };
 use twinboard_execution::verdict::judge;
 use twinboard_execution::world::sim::World;
@@ -15,7 +15,7 @@ use super::truth::{Item, Truth};
 
 /// What the account says about each content for each client: no cause if it has arrived once.
 /// Several messages may have one content.
-fn statements(world: &World) -> BTreeMap<(Item, Topic), Vec<Option<Cause>>> {
+fn statements(world: &World) -> BTreeMap<(Item, Topic), Vec<Option<HopCause>>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for (session, (topic, payload), cause) in world.ledger().items() {
         all.entry(((session.client, payload), topic)).or_default().push(cause);
@@ -23,7 +23,7 @@ fn statements(world: &World) -> BTreeMap<(Item, Topic), Vec<Option<Cause>>> {
     all
 }
 
-fn has_arrived(cause: Option<&Cause>) -> bool {
+fn has_arrived(cause: Option<&HopCause>) -> bool {
     cause.is_none_or(|cause| matches!(cause.reason, Reason::Repeat(_) | Reason::RetainedAgain))
 }
 
@@ -38,7 +38,7 @@ pub(super) fn lacking(world: &World) -> BTreeSet<Item> {
 pub(super) fn check(
     world: &World,
     truth: &Truth,
-    called_missed: &mut BTreeMap<Item, Cause>,
+    called_missed: &mut BTreeMap<Item, HopCause>,
 ) -> Result<(), Falsehood> {
     for ((item, topic), causes) in statements(world) {
         let receipts = truth.clients.got.get(&item).into_iter().flatten();

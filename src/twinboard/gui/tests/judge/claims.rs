@@ -8,7 +8,7 @@ use bytes::Bytes;
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_execution::trace::Entry;
 use twinboard_execution::verdict::Verdict;
-use twinboard_execution::verdict::account::Cause;
+use twinboard_execution::verdict::account::HopCause;
 use twinboard_execution::verdict::journey::Origin;
 use twinboard_execution::verdict::journey::{Beginning, Hop, HopState, Journey, Loss, Visit};
 use twinboard_execution::verdict::ledger::Ledger;
@@ -47,7 +47,7 @@ pub(super) struct Claims {
     /// What was called lost at some time, and how.
     called_lost: BTreeMap<Item, HopState>,
     /// What the account has called missed at some time, and why.
-    pub called_missed: BTreeMap<Item, Cause>,
+    pub called_missed: BTreeMap<Item, HopCause>,
 }
 
 impl Claims {

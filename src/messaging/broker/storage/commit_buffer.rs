@@ -1,9 +1,9 @@
-//! The journal stands between the broker and its store on disk. The broker adds a record for each
+//! The commit buffer stands between the broker and its store on disk. The broker adds a record for each
 //! change of its state. The caller takes the records as one numbered commit, writes them, and
 //! reports when that commit is durable.
 //!
 //! A packet that announces a change is sent only when the change is durable: it waits for the
-//! commit [`Journal::latest`]. This includes changes by other packets: the answer to a repeated
+//! commit [`CommitBuffer::latest`]. This includes changes by other packets: the answer to a repeated
 //! packet changes nothing, but must wait for the change of the first packet.
 
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use super::message_refs::MessageRefs;
 use super::numbered::NumberedMessage;
 use crate::mqtt::ClientId;
 
-/// The changes that are not durable yet. Without persistence the journal keeps no records, and
+/// The changes that are not durable yet. Without persistence the commit buffer keeps no records, and
 /// everything counts as durable.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Journal {
+pub(crate) struct CommitBuffer {
     enabled: bool,
     /// Whether changes are saved only now and then. Nothing waits for that.
     saves_rarely: bool,
@@ -41,8 +41,8 @@ pub(crate) struct Journal {
     disk_full: Option<String>,
 }
 
-impl Journal {
-    /// An empty journal. If not `enabled`, it keeps no records. With `saves_rarely`, the store gets them only after
+impl CommitBuffer {
+    /// An empty commit buffer. If not `enabled`, it keeps no records. With `saves_rarely`, the store gets them only after
     /// [`Self::save`].
     pub(crate) fn new(enabled: bool, saves_rarely: bool) -> Self {
         Self { enabled, saves_rarely, ..Self::default() }
@@ -178,17 +178,17 @@ impl Journal {
 
 /// Records the changes of one session, if the session is persistent.
 #[derive(Debug)]
-pub(crate) struct SessionJournal<'a> {
-    pub journal: &'a mut Journal,
+pub(crate) struct SessionCommits<'a> {
+    pub buffer: &'a mut CommitBuffer,
     pub client: &'a ClientId,
     /// Whether changes are recorded.
     pub persistent: bool,
 }
 
-impl SessionJournal<'_> {
+impl SessionCommits<'_> {
     pub(crate) fn record(&mut self, record: impl FnOnce(ClientId) -> Record) {
         if self.persistent {
-            self.journal.record(record(self.client.clone()));
+            self.buffer.record(record(self.client.clone()));
         }
     }
 }
