@@ -5,6 +5,7 @@ mod common;
 mod sample;
 
 mod account;
+mod architecture;
 mod balancer;
 mod bench;
 mod by_hand;
