@@ -47,7 +47,11 @@ pub(super) enum ConnectionError {
     /// The target could not be dialled, for this reason.
     #[error("{0}")]
     Unreachable(String),
-    /// Reading from or writing to one of the ends failed.
+    /// Reading from or writing to the dialer failed. A socket is reset if its program closes it
+    /// with unread bytes.
+    #[error("{0}")]
+    ResetByDialer(io::Error),
+    /// Reading from or writing to one of the ends failed otherwise.
     #[error("{0}")]
     Broken(#[from] io::Error),
     /// The cable was dropped.
@@ -335,11 +339,20 @@ impl<'a> Forwarder<'a> {
         let delayed = self.cable.with_cable(|cable| {
             !cable.close_delay(back).is_zero() || !cable.passes_tcp_control(back)
         });
-        if delayed { std::future::pending().await } else { Err(error.into()) }
+        if delayed {
+            return std::future::pending().await;
+        }
+        match self.direction {
+            Direction::In => Err(ConnectionError::ResetByDialer(error)),
+            Direction::Out => Err(error.into()),
+        }
     }
 
     fn finish(mut self) -> Result<(), ConnectionError> {
         match self.read_error.take() {
+            Some(error) if self.direction == Direction::Out => {
+                Err(ConnectionError::ResetByDialer(error))
+            }
             Some(error) => Err(error.into()),
             None => Ok(self.sink.shutdown()?),
         }

@@ -208,17 +208,21 @@ impl ProxiedConnection {
     ) -> Result<(), ConnectionError> {
         let mut out = pin!(out.run());
         let mut back = pin!(back.run());
-        tokio::select! {
+        let (ended, result) = tokio::select! {
             biased;
-            result = &mut out => {
-                result?;
-                // An event without bytes says that the dialer has closed first.
-                let bytes = Bytes::new();
-                let end = CableEventKind::Forwarded { direction: Direction::Out, bytes };
-                self.connector.observer.report(self.number, end);
-                return back.await;
-            }
-            result = &mut back => result?,
+            result = &mut out => (Direction::Out, result),
+            result = &mut back => (Direction::In, result),
+        };
+        if let (Direction::Out, Ok(())) | (_, Err(ConnectionError::ResetByDialer(_))) =
+            (ended, &result)
+        {
+            // An event without bytes says that the dialer has closed first.
+            let end = CableEventKind::Forwarded { direction: Direction::Out, bytes: Bytes::new() };
+            self.connector.observer.report(self.number, end);
+        }
+        result?;
+        if ended == Direction::Out {
+            return back.await;
         }
         loop {
             match timeout(CLOSING_TIME, &mut out).await {
