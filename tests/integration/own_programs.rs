@@ -303,6 +303,30 @@ fn a_program_that_stays_away_fails_the_run_unless_its_cable_is_cut() {
 }
 
 #[test]
+#[ignore = "needs Python"]
+fn a_program_that_hangs_up_at_each_repeated_pubrel_is_named_and_fails_the_run() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/forgetful.py");
+    for way in ["close", "disconnect", "reset"] {
+        // Each line of the program becomes a file with its number.
+        let mut lab = Lab::start(&format!(
+            "python3 '{program}' {way} | while read line; do n=$((n + 1)); touch line$n; done"
+        ));
+        lab.take("line1");
+        lab.step("fault = { cable = 'own', direction = 'in', cut_before = { packet = 'PUBREL' } }");
+        let mut publisher = Client::new("publisher", true);
+        publisher.connect(([127, 0, 0, 1], lab.port).into()).expect("a connection");
+        publisher.publish("t", "x", QoS::ExactlyOnce, false).expect("it is sent");
+        publisher.finish().expect("its handshake ends");
+        lab.take("line5");
+        let (status, report) = lab.finish();
+        assert_eq!(status, Some(1), "{way}: {report}");
+        for words in ["does not stay connected", "answer every PUBREL with PUBCOMP"] {
+            assert!(report.contains(words), "{way}: {report}");
+        }
+    }
+}
+
+#[test]
 fn a_program_is_recognized_by_its_process() {
     let mut lab = Lab::start(&connecting("$(cut -d\\  -f2 one.conf | head -n 1)"));
     lab.step("wait_until = { online = 'own' }");

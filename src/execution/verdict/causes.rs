@@ -84,6 +84,8 @@ pub enum Cause {
     NoPubrel,
     /// A publisher has repeated a PUBLISH where it had to repeat the PUBREL.
     PublishAfterPubrel,
+    /// A subscriber closes its connection each time that its broker repeats a PUBREL.
+    HangsUpAtPubrel,
     /// A client has received a message twice, because its filters overlap.
     Overlap,
     /// A client has received a command again, because that is retained.
@@ -469,6 +471,7 @@ impl Cause {
         )
     }
 
+    #[expect(clippy::too_many_lines, reason = "it is a table with one text for each cause")]
     pub(crate) fn fix(self) -> Option<&'static str> {
         Some(match self {
             Self::SplitBrain | Self::Diverged => {
@@ -533,6 +536,11 @@ impl Cause {
             Self::PublishAfterPubrel => {
                 "give each message an id by which its subscribers recognize a repeat; paho for \
                  Python repeats in this way after a failed attempt to reconnect"
+            }
+            Self::HangsUpAtPubrel => {
+                "answer every PUBREL with PUBCOMP, also if its packet id is unknown [MQTT-4.3.3]; \
+                 rumqttc 0.25 forgets the ids, so register them again after each connection, as \
+                 `card2_monitor` in Twinboard's src/examples does"
             }
             Self::Overlap => "use filters that do not overlap, or keep only the wider one",
             Self::RetainedCommand => {

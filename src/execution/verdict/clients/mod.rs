@@ -10,6 +10,9 @@
 //! its broker is frozen.
 
 mod client;
+#[cfg(test)]
+mod hang_up_tests;
+mod hang_ups;
 mod presence;
 #[cfg(test)]
 mod presence_tests;
@@ -37,6 +40,7 @@ use twinboard_messaging::mqtt::packet::{ConnAck, Publish};
 use twinboard_messaging::mqtt::{Filter, Packet, Topic};
 
 use self::client::first_subscriptions;
+use self::hang_ups::HangUps;
 use self::presence::RetainedWills;
 use self::publishing::Publishing;
 use self::restoring::Restoring;
@@ -92,6 +96,7 @@ struct FollowedClient {
     publishing: Publishing,
     retaining: Retaining,
     restoring: Restoring,
+    hang_ups: HangUps,
     /// Why its broker has ended its connection, if it has said that.
     disconnect_reason: Option<String>,
 }
@@ -123,7 +128,7 @@ impl SystemFacts {
 }
 
 impl Clients {
-    pub(super) fn record_fact(&mut self, fact: &Fact, causes: &mut Causes) {
+    pub(super) fn record_fact(&mut self, at: Duration, fact: &Fact, causes: &mut Causes) {
         self.twins.record_fact(fact);
         match fact {
             Fact::Address { connection, address } => {
@@ -133,7 +138,7 @@ impl Clients {
                 if self.accepted.contains_key(connection)
                     || self.takeovers.is_replaced(*connection) =>
             {
-                self.takeovers.note_end(*connection);
+                self.closed_by_client(at, *connection, causes);
             }
             Fact::ProgramStarted { program } => self.program_started(program, causes),
             // After a click, the program publishes the user's choice, and not its defaults.
@@ -145,6 +150,20 @@ impl Clients {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// The client itself ends this connection, by DISCONNECT or by closing its socket.
+    fn closed_by_client(&mut self, at: Duration, connection: u64, causes: &mut Causes) {
+        self.takeovers.note_end(connection);
+        let followed = self.accepted.get(&connection).and_then(|key| self.all.get_mut(key));
+        let Some(FollowedClient { client, hang_ups, .. }) = followed else { return };
+        // A command may have ended its process, and a lasting fault may have made it give up. The
+        // fault that has interrupted the handshake is used up, and excuses nothing.
+        let is_excused = self.last_command >= Some(client.since)
+            || self.cables.worst(client.cable.as_str()).is_some();
+        if !is_excused {
+            hang_ups.close(client, at, causes);
         }
     }
 
@@ -424,7 +443,7 @@ impl Clients {
             self.last_packet = Some(at);
         }
         if matches!(packet, Packet::Disconnect(_)) && event.direction == Direction::Out {
-            self.takeovers.note_end(number);
+            self.closed_by_client(at, number, causes);
         }
         match (packet, transition) {
             // Packets between CONNECT and CONNACK are put aside, and replayed if the client is
@@ -497,6 +516,7 @@ impl Clients {
         followed.publishing.connect(&followed.client, answer, is_resumed, causes);
         followed.retaining.connect(&followed.client);
         followed.restoring.connect(at);
+        followed.hang_ups.connect(is_resumed);
         causes.rename(&followed.client.session, &new.session);
         followed.client.reconnect(new);
     }
@@ -565,7 +585,8 @@ impl Clients {
         }
         let board = followed.client.session.broker.as_board();
         let limit = board.and_then(|board| system.packet_limits.get(board)).copied();
-        followed.publishing.end(&followed.client, at, is_by_lab || is_disturbed, limit, causes);
+        let is_explained = is_by_lab || is_disturbed || followed.hang_ups.has_hung_up;
+        followed.publishing.end(&followed.client, at, is_explained, limit, causes);
         followed.subscribing.end();
         followed.retaining.end();
         followed.client.connection = None;
@@ -595,10 +616,19 @@ impl Clients {
         self.frozen.contains(name) || self.cables.is_disturbed(name)
     }
 
+    fn keeps_hanging_up(&self, session: &SessionKey, now: Duration) -> bool {
+        self.all.values().any(|FollowedClient { client, hang_ups, .. }| {
+            client.session == *session && !hang_ups.is_over(client, now)
+        })
+    }
+
     /// Adds the mistakes that a later packet may still take back.
     pub(super) fn add_open(&self, now: Duration, system: &SystemFacts, causes: &mut Causes) {
         self.takeovers.add_open(causes);
         causes.outdate(|cause, session| cause.is_twin() && !self.twins.has_twin(session, now));
+        causes.outdate(|cause, session| {
+            cause == Cause::HangsUpAtPubrel && !self.keeps_hanging_up(session, now)
+        });
         presence::add_abandoned(&self.iter(), causes);
         for followed in self.all.values().filter(|followed| !self.is_disturbed(&followed.client)) {
             followed.publishing.add_open(&followed.client, now, causes);
@@ -617,6 +647,7 @@ impl FollowedClient {
             publishing: Publishing::default(),
             retaining: Retaining::default(),
             restoring: Restoring::default(),
+            hang_ups: HangUps::default(),
             disconnect_reason: None,
         }
     }
@@ -646,7 +677,7 @@ impl FollowedClient {
         retained: &mut RetainedTable,
         causes: &mut Causes,
     ) {
-        let Self { client, subscribing, publishing, retaining, restoring, .. } = self;
+        let Self { client, subscribing, publishing, retaining, restoring, hang_ups, .. } = self;
         let is_sent = event.direction == Direction::Out;
         // What a fault has taken from the client is not its mistake.
         if !is_sent && !event.outcome.arrived() {
@@ -657,6 +688,7 @@ impl FollowedClient {
             return;
         }
         client.packet(at, event, packet);
+        hang_ups.packet(at, event, packet);
         publishing.packet(client, at, event, packet, causes);
         match (packet, event.topic()) {
             (Packet::Subscribe(request), _) => subscribing.subscribe(request),

@@ -143,13 +143,13 @@ impl Publishing {
         }
     }
 
-    /// Records the end of the client's connection. `is_by_lab` says that a command or a fault may
-    /// have ended it. `limit` is the broker's `max_packet_size`.
+    /// Records the end of the client's connection. `is_explained` says that a command, a fault or
+    /// another mistake may have ended it. `limit` is the broker's `max_packet_size`.
     pub(super) fn end(
         &mut self,
         client: &Client,
         at: Duration,
-        is_by_lab: bool,
+        is_explained: bool,
         limit: Option<usize>,
         causes: &mut Causes,
     ) {
@@ -157,7 +157,7 @@ impl Publishing {
             // If no limit is known, the size is the likely reason when nothing else explains the
             // end, and it follows soon on an unacknowledged packet that is larger than all accepted
             // ones.
-            let is_likely = !is_by_lab
+            let is_likely = !is_explained
                 && !client.has_left
                 && sent.id.is_some()
                 && sent.size >= MIN_REFUSED_BYTES.max(self.largest_accepted + 1)
@@ -170,7 +170,7 @@ impl Publishing {
         }
         // A client that finishes its handshakes was interrupted, for example by the end of its
         // broker.
-        if is_by_lab || self.has_released && !client.has_left {
+        if is_explained || self.has_released && !client.has_left {
             self.unreleased.retain(|_, message| {
                 message.answered.is_some_and(|since| at >= since + LOST_AFTER)
             });

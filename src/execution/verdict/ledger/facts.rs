@@ -61,7 +61,7 @@ impl Totals {
 
 impl Ledger {
     pub(super) fn record_fact(&mut self, fact: Fact, entry: &Arc<Entry>) {
-        self.clients.record_fact(&fact, &mut self.causes);
+        self.clients.record_fact(entry.at, &fact, &mut self.causes);
         self.journeys.expect_forwards();
         if let Fact::Broker { board, change } = &fact {
             self.refusals.state_changed(board, change, entry.at);

@@ -44,7 +44,7 @@ pub(super) struct TestTrace {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct ConnectionNumber(u64);
+pub(super) struct ConnectionNumber(pub u64);
 
 use Direction::{In, Out};
 

@@ -12,6 +12,7 @@ pub(crate) use crate::trace::fact::Attempts;
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::Origin;
 
+use crate::verdict::Cause;
 use crate::world::snapshot::{ProgramView, RunState, Snapshot};
 
 /// With more attempts to connect in one second, a client makes no pause between them.
@@ -114,6 +115,8 @@ pub enum Standing {
     /// It has ended its connection with DISCONNECT, as a program does that connects for each
     /// message.
     Left,
+    /// It connects again and again, and closes each connection at a repeated PUBREL.
+    HangsUp,
     /// It has been without a connection for this time. It is overdue after twice its keep-alive.
     Away {
         time: Duration,
@@ -126,7 +129,7 @@ impl Standing {
     #[cfg(feature = "live")]
     pub fn is_fault(&self) -> bool {
         match self {
-            Self::Crashed(_) | Self::NeverConnected | Self::FaultMissed => true,
+            Self::Crashed(_) | Self::NeverConnected | Self::FaultMissed | Self::HangsUp => true,
             Self::Away { is_overdue, .. } => *is_overdue,
             Self::Connected
             | Self::Finished
@@ -153,14 +156,14 @@ impl fmt::Display for Standing {
                 "was not found at its broker, so the fault of its cable had no effect"
             }
             Self::Left => "runs, and has disconnected by itself",
+            Self::HangsUp => "does not stay connected, because it hangs up at a repeated PUBREL",
             Self::Away { time, is_overdue } => {
                 let seconds = time.as_secs();
                 let limit =
                     if *is_overdue { ", which is more than twice its keep-alive" } else { "" };
                 return write!(
                     f,
-                    "has not connected again, although its broker has been reachable for \
-                     {seconds} s{limit}"
+                    "has had no connection to its reachable broker for {seconds} s{limit}"
                 );
             }
         })
@@ -177,6 +180,9 @@ impl Snapshot {
             (Some(how), ..) => Standing::Crashed(how.clone()),
             (None, RunState::Failed(why), _) => Standing::Crashed(format!("does not start: {why}")),
             _ if conduct.is_fault_missed => Standing::FaultMissed,
+            (None, RunState::Running, _) if self.keeps_hanging_up(&program.name) => {
+                Standing::HangsUp
+            }
             (None, RunState::Running, _) if program.is_online() => Standing::Connected,
             (None, RunState::Running, None) => Standing::CutOff,
             (None, RunState::Running, Some(_)) if self.may_be_unrecognized(program) => {
@@ -188,6 +194,13 @@ impl Snapshot {
             (None, RunState::Running, Some(since)) => self.absence(&program.name, since),
             _ if conduct.last_exit().is_some() => Standing::Finished,
             _ => Standing::Halted,
+        })
+    }
+
+    fn keeps_hanging_up(&self, program: &NodeName) -> bool {
+        let hang_ups = self.lab.mistakes.iter().filter(|it| it.cause == Cause::HangsUpAtPubrel);
+        hang_ups.map(|mistake| &mistake.session).any(|session| {
+            self.lab.clients.iter().any(|it| it.session == *session && it.belongs_to(program))
         })
     }
 

@@ -249,8 +249,11 @@ fn program_expectations(
         let name = &program.name;
         let standing = snapshot.standing(program)?;
         let offline = Condition::Offline(name.to_string());
-        let is_expected = matches!(standing, Standing::NeverConnected | Standing::Away { .. })
-            && expectations.iter().any(|expectation| expectation.condition == offline);
+        let is_expected =
+            matches!(
+                standing,
+                Standing::NeverConnected | Standing::Away { .. } | Standing::HangsUp
+            ) && expectations.iter().any(|expectation| expectation.condition == offline);
         Some(if standing.is_fault() && !is_expected {
             ExpectationReport {
                 what: format!("{name} runs"),
