@@ -18,6 +18,8 @@ mod presence;
 mod presence_tests;
 mod publishing;
 mod restoring;
+#[cfg(test)]
+mod restoring_tests;
 mod retaining;
 mod subscribing;
 mod takeovers;
@@ -43,7 +45,7 @@ use self::client::first_subscriptions;
 use self::hang_ups::HangUps;
 use self::presence::RetainedWills;
 use self::publishing::Publishing;
-use self::restoring::Restoring;
+use self::restoring::{Reads, Restoring, Sighting};
 use self::retaining::{RetainedTable, Retaining};
 use self::subscribing::Subscribing;
 use self::takeovers::{Takeover, Takeovers};
@@ -73,6 +75,7 @@ pub(crate) struct Clients {
     early: BTreeMap<u64, Vec<PacketEvent>>,
     addresses: BTreeMap<u64, SocketAddr>,
     retained: RetainedTable,
+    reads: Reads,
     wills: RetainedWills,
     takeovers: Takeovers,
     pub(super) twins: Twins,
@@ -383,6 +386,7 @@ impl Clients {
 
     /// Notes that a program is a new process, which knows nothing of its earlier state.
     fn program_started(&mut self, program: &NodeName, causes: &mut Causes) {
+        self.reads.forget(program);
         for followed in self.all.values_mut().filter(|followed| followed.client.belongs_to(program))
         {
             if let Some(old) = followed.client.connection {
@@ -475,7 +479,8 @@ impl Clients {
                     ) {
                         followed.client.subscriptions = first_subscriptions(tracked);
                     }
-                    followed.packet(at, event, packet, transition, &mut self.retained, causes);
+                    let Self { retained, reads, .. } = self;
+                    followed.packet(at, event, transition, retained, reads, causes);
                 }
             }
         }
@@ -515,7 +520,7 @@ impl Clients {
         followed.subscribing.connect(&followed.client, &new, is_resumed);
         followed.publishing.connect(&followed.client, answer, is_resumed, causes);
         followed.retaining.connect(&followed.client);
-        followed.restoring.connect(at);
+        followed.restoring.connect(&followed.client, at);
         followed.hang_ups.connect(is_resumed);
         causes.rename(&followed.client.session, &new.session);
         followed.client.reconnect(new);
@@ -672,11 +677,12 @@ impl FollowedClient {
         &mut self,
         at: Duration,
         event: &PacketEvent,
-        packet: &Packet,
         transition: Option<&Transition>,
         retained: &mut RetainedTable,
+        reads: &mut Reads,
         causes: &mut Causes,
     ) {
+        let Some(packet) = event.packet() else { return };
         let Self { client, subscribing, publishing, retaining, restoring, hang_ups, .. } = self;
         let is_sent = event.direction == Direction::Out;
         // What a fault has taken from the client is not its mistake.
@@ -712,14 +718,16 @@ impl FollowedClient {
             }
             (Packet::Publish(publish), Some(topic)) if is_sent => {
                 subscribing.publish();
-                let before = retained.get(&client.session.broker, topic);
-                restoring.publish(client, at, topic, publish, before, causes);
+                let retained = retained.get(&client.session.broker, topic);
+                let message = Sighting { at, topic, publish, retained };
+                restoring.publish(client, &message, reads, causes);
             }
             (Packet::Publish(publish), Some(topic)) if !event.repeated => {
                 subscribing.receive(client, at, topic, publish, causes);
                 retaining.receive(client, at, topic, publish, causes);
                 let retained = retained.get(&client.session.broker, topic);
-                restoring.receive(client, at, topic, publish, retained, causes);
+                let message = Sighting { at, topic, publish, retained };
+                restoring.receive(client, &message, reads, causes);
             }
             _ => {}
         }

@@ -13,17 +13,25 @@
 //!   state itself.
 //!
 //! A client that does not subscribe to its state has nothing to restore, so its values are new.
+//!
+//! A client may read its state on another connection, with any client id. So the retained messages
+//! that have reached any connection are kept in [`Reads`]. A program knows all that its process has
+//! read. A connection from outside may belong to any process, so what it has read only shows that
+//! those values need not be defaults.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::mqtt::packet::Publish;
 
 use super::Client;
 use super::presence::is_presence;
 use super::retaining::{MAX_PAYLOAD, RetainedMessage};
+use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
 
 /// A later message is a reaction to something, and no part of the start.
@@ -32,6 +40,10 @@ const START_TIME: Duration = Duration::from_secs(2);
 const HANDLING_TIME: Duration = Duration::from_millis(250);
 /// The limit for the topics of one client, and for the messages that it receives at its start.
 const MAX_TOPICS: usize = 100;
+/// A client that has read its state on another connection publishes it within this time.
+const HANDOVER_TIME: Duration = Duration::from_secs(10);
+/// At most this many of the last [`Reads`] are kept.
+const MAX_READS: usize = 1_000;
 
 /// The values in a payload by their keys. A payload that is no JSON object has one value, with its
 /// topic as the key.
@@ -41,6 +53,36 @@ type State = BTreeMap<String, Value>;
 struct Change<'a> {
     key: &'a str,
     value: &'a Value,
+}
+
+/// A message that a client publishes or receives.
+pub(super) struct Sighting<'a> {
+    pub at: Duration,
+    pub topic: &'a Topic,
+    pub publish: &'a Publish,
+    /// What the broker has retained on this topic until now, if that is known.
+    pub retained: Option<&'a RetainedMessage>,
+}
+
+/// The retained messages that have reached the user's clients at the starts of their connections,
+/// the oldest first.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Reads(VecDeque<Arc<Read>>);
+
+#[derive(Debug)]
+struct Read {
+    broker: Endpoint,
+    /// The program that has read it; none for a client from outside.
+    program: Option<NodeName>,
+    message: Received,
+}
+
+/// The messages from which a client can have the values that it publishes.
+struct Sources<'a> {
+    /// Those that have reached its connection or its process.
+    certain: Vec<&'a Received>,
+    /// Those that have just reached a connection from outside, which may be one of its own.
+    possible: Vec<&'a Received>,
 }
 
 /// What is needed to judge the starts of one client.
@@ -89,9 +131,11 @@ struct Received {
 #[derive(Debug, Clone)]
 struct Suspect {
     state: State,
+    /// Those of its values that it cannot have from another connection.
+    unexplained: State,
     /// Whether it was published before any retained message came.
     is_blind: bool,
-    /// Whether it is known to differ from the retained state before it.
+    /// Whether an unexplained value is known to differ from the retained state before it.
     is_change: bool,
     /// Whether it changes a value back to its default.
     is_reverted: bool,
@@ -111,23 +155,26 @@ impl Restoring {
         self.is_clicked = true;
     }
 
-    pub(super) fn connect(&mut self, at: Duration) {
-        let is_new_process = std::mem::take(&mut self.is_restarted) || self.connections == 0;
+    /// A new connection. `old` is the client as it was before.
+    pub(super) fn connect(&mut self, old: &Client, at: Duration) {
+        // The start of a process goes on after a connection on which it has only read.
+        let has_only_read = old.has_left && self.start.published.is_empty();
+        let is_new_process = std::mem::take(&mut self.is_restarted)
+            || self.connections == 0
+            || self.start.is_new_process && has_only_read;
         self.connections += 1;
         self.start = Start { at, is_new_process, ..Start::default() };
     }
 
-    /// Judges a message that the client publishes. `before` is what the broker has retained on this
-    /// topic until now, if that is known.
+    /// Judges a message that the client publishes.
     pub(super) fn publish(
         &mut self,
         client: &Client,
-        at: Duration,
-        topic: &Topic,
-        publish: &Publish,
-        before: Option<&RetainedMessage>,
+        message: &Sighting<'_>,
+        reads: &Reads,
         causes: &mut Causes,
     ) {
+        let Sighting { at, topic, publish, retained: before } = *message;
         let start = &mut self.start;
         let is_followed = self.defaults.len() < MAX_TOPICS || self.defaults.contains_key(topic);
         if !publish.retain || publish.dup || !is_followed || start.published.contains_key(topic) {
@@ -145,8 +192,12 @@ impl Restoring {
         }
         let old = before.and_then(|old| parse_state(topic, &old.payload)).unwrap_or_default();
         let changed: Vec<_> = changes(&old, &state).collect();
+        let sources = Sources {
+            certain: start.received.iter().chain(reads.of_process(client)).collect(),
+            possible: reads.of_strangers(client, message).collect(),
+        };
         if let Some(before) = before
-            && let Some(copy) = start.find_old_copy(&changed, before)
+            && let Some(copy) = sources.find_old_copy(&changed, before)
         {
             return client.report(causes, Cause::OldCopy, || {
                 format!(
@@ -156,25 +207,23 @@ impl Restoring {
                 )
             });
         }
-        let suspect = start.suspect(at, topic, &state, &defaults, &changed);
-        if start.received.iter().any(|received| suspect.is_proven_by(received)) {
+        let suspect = start.suspect(&sources, message, &state, &defaults, &changed);
+        if sources.certain.iter().any(|received| suspect.is_proven_by(received)) {
             report_defaults(client, topic, causes);
         } else {
             start.published.insert(topic.clone(), Some(suspect));
         }
     }
 
-    /// Records a message to the client, which may prove an earlier suspicion. `retained` is what
-    /// the broker retains on this topic, if that is known.
+    /// Records a message to the client, which may prove an earlier suspicion.
     pub(super) fn receive(
         &mut self,
         client: &Client,
-        at: Duration,
-        topic: &Topic,
-        publish: &Publish,
-        retained: Option<&RetainedMessage>,
+        message: &Sighting<'_>,
+        reads: &mut Reads,
         causes: &mut Causes,
     ) {
+        let Sighting { at, topic, publish, retained } = *message;
         let start = &mut self.start;
         start.has_retained |= publish.retain;
         if start.received.len() >= MAX_TOPICS || at > start.at + 2 * START_TIME {
@@ -198,49 +247,112 @@ impl Restoring {
                 report_defaults(client, published_topic, causes);
             }
         }
+        if received.is_retained {
+            reads.add(client, received.clone());
+        }
         start.received.push(received);
     }
 }
 
-impl Start {
+impl Reads {
+    fn add(&mut self, client: &Client, message: Received) {
+        if self.0.len() == MAX_READS {
+            self.0.pop_front();
+        }
+        let broker = client.session.broker.clone();
+        self.0.push_back(Arc::new(Read { broker, program: client.program.clone(), message }));
+    }
+
+    /// A new process of this program knows nothing of what the last one has read.
+    pub(super) fn forget(&mut self, program: &NodeName) {
+        self.0.retain(|read| read.program.as_ref() != Some(program));
+    }
+
+    fn at_broker_of(&self, client: &Client) -> impl Iterator<Item = &Arc<Read>> {
+        self.0.iter().filter(|read| read.broker == client.session.broker)
+    }
+
+    /// What the process of a program has read on any of its connections.
+    fn of_process(&self, client: &Client) -> impl Iterator<Item = &Received> {
+        let reads = self.at_broker_of(client);
+        let own = reads.filter(|read| read.program.is_some() && read.program == client.program);
+        own.map(|read| &read.message)
+    }
+
+    /// What clients from outside have read just before a message is `published`. A read that is
+    /// older than the replaced state cannot have restored that state.
+    fn of_strangers(
+        &self,
+        client: &Client,
+        published: &Sighting<'_>,
+    ) -> impl Iterator<Item = &Received> {
+        let last_change = published.retained.map(|old| old.unchanged_since).unwrap_or_default();
+        let since = published.at.saturating_sub(HANDOVER_TIME).max(last_change);
+        let reads = self.at_broker_of(client).filter(|read| read.program.is_none());
+        reads.map(|read| &read.message).filter(move |message| message.at >= since)
+    }
+}
+
+impl Sources<'_> {
+    fn contain(&self, change: &Change<'_>) -> bool {
+        self.certain.iter().chain(&self.possible).any(|source| source.contains(change))
+    }
+
+    /// Whether the client may have a value from a connection that is not known to be its own. It
+    /// may also have computed a number from an earlier one.
+    fn may_explain(&self, change: &Change<'_>) -> bool {
+        self.possible.iter().any(|source| {
+            source.contains(change)
+                || change.value.is_number() && source.state.contains_key(change.key)
+        })
+    }
+
     /// A received message that has all the changed values, and was retained earlier than the state
     /// `before` that they replace.
     fn find_old_copy(&self, changed: &[Change<'_>], before: &RetainedMessage) -> Option<&Received> {
         if changed.is_empty() {
             return None;
         }
-        self.received.iter().find(|received| {
+        self.certain.iter().copied().find(|received| {
             received.retained_since.is_some_and(|since| since < before.since)
                 && changed.iter().all(|change| received.contains(change))
         })
     }
+}
 
+impl Start {
     /// Collects the signs that the `state` which the client publishes consists of its defaults.
     fn suspect(
         &self,
-        at: Duration,
-        topic: &Topic,
+        sources: &Sources<'_>,
+        message: &Sighting<'_>,
         state: &State,
         defaults: &State,
         changed: &[Change<'_>],
     ) -> Suspect {
+        let Sighting { at, topic, .. } = *message;
         // Once the client has handled its state, its next value may equal the default by chance.
         // Several values that all equal their defaults are no chance.
         let is_handled =
-            |received: &Received| at > received.at + HANDLING_TIME && received.shares_keys(state);
+            |received: &&Received| at > received.at + HANDLING_TIME && received.shares_keys(state);
         let may_be_chance =
-            self.received.iter().any(is_handled) && (state.len() == 1 || state != defaults);
+            sources.certain.iter().any(is_handled) && (state.len() == 1 || state != defaults);
         let is_reverted = |change: &Change<'_>| {
             !may_be_chance
                 && defaults.get(change.key) == Some(change.value)
-                && !self.received.iter().any(|received| received.contains(change))
+                && !sources.contain(change)
         };
         let is_switch =
             |change: &Change<'_>| change.key != topic.as_str() && !change.value.is_number();
+        let mut unexplained = state.clone();
+        unexplained.retain(|key, value| !sources.may_explain(&Change { key, value }));
+        let has_retained =
+            self.has_retained || sources.certain.iter().any(|source| source.is_retained);
         Suspect {
             state: state.clone(),
-            is_blind: self.is_new_process && !self.has_retained,
-            is_change: !changed.is_empty(),
+            is_blind: self.is_new_process && !has_retained,
+            is_change: changed.iter().any(|change| unexplained.contains_key(change.key)),
+            unexplained,
             is_reverted: changed.iter().any(is_reverted),
             is_switch_reverted: changed
                 .iter()
@@ -264,7 +376,7 @@ impl Suspect {
     /// them.
     fn is_proven_by(&self, received: &Received) -> bool {
         let differs =
-            received.is_retained && changes(&received.state, &self.state).next().is_some();
+            received.is_retained && changes(&received.state, &self.unexplained).next().is_some();
         // A wildcard is weaker evidence, so only the strongest sign counts then.
         let is_default = if received.has_exact_filter {
             self.is_reverted || self.is_blind && (self.is_change || differs)

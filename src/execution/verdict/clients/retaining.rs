@@ -46,6 +46,8 @@ pub(super) type Retained = BTreeMap<Topic, RetainedMessage>;
 pub(super) struct RetainedMessage {
     pub payload: Bytes,
     pub since: Duration,
+    /// Since when the topic has had this payload, which may have been published again since.
+    pub unchanged_since: Duration,
     /// Whether the broker has restarted without persistence since then, so that it has lost the
     /// message.
     is_lost: bool,
@@ -88,7 +90,11 @@ impl RetainedTable {
                 Event::Packet(event) => Receipt::Open(event.connection.number),
                 _ => Receipt::Certain,
             };
-            let message = RetainedMessage { payload, since: entry.at, is_lost: false, receipt };
+            let since = entry.at;
+            let equal = retained.get(topic).filter(|old| old.payload == payload);
+            let unchanged_since = equal.map_or(since, |old| old.unchanged_since);
+            let message =
+                RetainedMessage { payload, since, unchanged_since, is_lost: false, receipt };
             retained.insert(topic.clone(), message);
         }
     }
