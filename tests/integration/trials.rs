@@ -38,7 +38,7 @@ fn each_mistake_is_named_in_its_trial() {
         (
             "none",
             "--skip restore",
-            "ok ok ok ok ok ok ok ok ok",
+            "ok ok ok ok ok ok ok skip ok ok",
             "has the will `offline` on lamp/status",
         ),
         ("needs-broker", "--only late-broker,kill", "warn ok", "catches `OSError`"),
@@ -76,6 +76,39 @@ fn each_mistake_is_named_in_its_trial() {
         assert_eq!(status, Some(expected.contains("FAIL").into()), "{mistake}: {text}");
         assert!(text.contains(words), "{mistake}: {text}");
     }
+}
+
+#[test]
+#[cfg(unix)]
+#[ignore = "needs Python"]
+fn a_program_that_hangs_up_at_the_repeated_pubrel_fails_only_that_trial() {
+    let program = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/programs/forgetful.py");
+    let cases = [
+        ("close", "--only pubrel,stop --send t=x", "FAIL ok"),
+        ("disconnect", "--only pubrel --send t=x", "FAIL"),
+        ("answer", "--only pubrel --send t=x", "ok"),
+        ("close", "--only reset,pubrel", "ok skip"),
+        ("close", "--only reset --send t=x", "ok"),
+    ];
+    let tests = cases.map(|(way, flags, _)| start(flags, &["python3", program, way]));
+    for ((_, _, expected), (status, grades, text)) in cases.into_iter().zip(tests.map(finish)) {
+        let has_failed = expected.contains("FAIL");
+        assert_eq!((status, &*grades), (Some(has_failed.into()), expected), "{text}");
+        assert_eq!(text.matches("fix: ").count(), usize::from(has_failed), "{text}");
+    }
+}
+
+#[test]
+#[cfg(unix)]
+#[ignore = "needs paho-mqtt"]
+fn the_publisher_and_the_program_both_finish_the_qos_2_handshake() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let trace = folder.path().join("trace.jsonl").display().to_string();
+    let flags = format!("--only pubrel --send lamp/set=off --trace {trace}");
+    let (status, grades, text) = finish(start(&flags, &["python3", LAMP, "qos-2"]));
+    assert_eq!((status, &*grades), (Some(0), "ok"), "{text}");
+    let packets = crate::common::twinboard(&["trace", &trace]);
+    assert_eq!(packets.matches("PUBCOMP").count(), 2, "{packets}");
 }
 
 #[test]

@@ -21,7 +21,7 @@ def on_connect(*_: object) -> None:
     global connections
     connections += 1
     if connections == 1 or "subscribes-once" not in HABITS:
-        client.subscribe(f"{NAME}/set", qos=1)
+        client.subscribe(f"{NAME}/set", qos=2 if "qos-2" in HABITS else 1)
     if connections == 1 or "online-once" not in HABITS:
         client.publish(f"{NAME}/status", "online", qos=1, retain=True)
     if connections == 1 or "state-once" not in HABITS:

@@ -83,6 +83,9 @@ fn in_mqtt(problem: &Problem) -> Option<String> {
         P::MoreConnections { .. } | P::KeepsReconnecting(_) => {
             "reconnect in one place only: the library may already do it for the old client"
         }
+        P::HangsUpAtPubrel(_) | P::EndedAtPubrel(_) | P::IgnoresPubrel => {
+            Cause::HangsUpAtPubrel.fix()?
+        }
         P::NotSubscribed(_) => "subscribe after each connection",
         P::StoppedPublishing(_) => {
             "let the loop that publishes go on after an error, and with the new connection"

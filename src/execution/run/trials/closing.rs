@@ -172,6 +172,9 @@ impl Results {
             Cause::AbandonedSession => {
                 has_found(|problem| matches!(problem, Problem::ChangedId { .. }))
             }
+            Cause::HangsUpAtPubrel => has_found(|problem| {
+                matches!(problem, Problem::HangsUpAtPubrel(_) | Problem::EndedAtPubrel(_))
+            }),
             Cause::Defaults => {
                 has_found(|problem| matches!(problem, Problem::StateOverwritten { .. }))
             }

@@ -64,6 +64,8 @@ pub(super) struct Log {
     wills: BTreeMap<Topic, Bytes>,
     /// The number of messages that the broker has delivered to it.
     pub received: usize,
+    /// The last QoS 2 handshake whose PUBREL a fault has kept from it.
+    pub cut_handshake: Option<CutHandshake>,
     /// Its attempts to connect during failures.
     pub attempts: u64,
     /// How often a CONNACK has refused it.
@@ -92,6 +94,18 @@ pub(super) struct Log {
     /// How often entries were missing in the trace.
     pub gaps: usize,
     last_entry: Option<u64>,
+}
+
+/// A QoS 2 message to the client, whose connection was cut before the PUBREL.
+#[derive(Debug)]
+pub(super) struct CutHandshake {
+    pub at: Duration,
+    client: Option<ClientId>,
+    id: PacketId,
+    /// The connections on which the broker has repeated the PUBREL.
+    pub repeated_on: BTreeSet<u64>,
+    /// Whether the client has answered with PUBCOMP.
+    pub is_complete: bool,
 }
 
 /// One run of the client's program.
@@ -126,6 +140,19 @@ impl Log {
             // The client cannot use a connection whose CONNACK it has not got.
             Event::Packet(event) if matches!(transition, Some(Transition::ConnAck)) => {
                 self.links.remove(&event.connection.number);
+            }
+            Event::Packet(event) if subject.has(&event.connection) => {
+                if let (Direction::In, Some(Packet::PubRel(ack))) =
+                    (event.direction, event.packet())
+                {
+                    self.cut_handshake = Some(CutHandshake {
+                        at: entry.at,
+                        client: event.connection.client.clone(),
+                        id: ack.id,
+                        repeated_on: BTreeSet::new(),
+                        is_complete: false,
+                    });
+                }
             }
             Event::ConnectionEnded { connection, .. } => {
                 self.links.remove(&connection.number);
@@ -264,6 +291,21 @@ impl Log {
             Packet::PubAck(ack) | Packet::PubRec(ack) if is_sent => {
                 unacknowledged.remove(&ack.id);
             }
+            Packet::PubRel(ack) | Packet::PubComp(ack) => {
+                let Some(cut) = &mut self.cut_handshake else { return };
+                if cut.id != ack.id || cut.client != event.connection.client || cut.is_complete {
+                    return;
+                }
+                match (packet, event.direction) {
+                    (Packet::PubRel(_), Direction::In) if !link.is_new_session() => {
+                        cut.repeated_on.insert(number);
+                    }
+                    (Packet::PubComp(_), Direction::Out) => {
+                        cut.is_complete = cut.repeated_on.contains(&number);
+                    }
+                    _ => {}
+                }
+            }
             Packet::PingReq => self.last_ping = Some(at),
             Packet::Disconnect(_) => {
                 if is_sent {
@@ -357,6 +399,19 @@ impl Log {
     /// How many messages the client has not acknowledged on its open connections.
     pub(super) fn unacknowledged(&self) -> usize {
         self.links().map(|link| self.links[&link.ends.number].len()).sum()
+    }
+
+    /// How many connections have ended after the broker had repeated the PUBREL on them.
+    pub(super) fn hang_ups(&self) -> usize {
+        let repeated_on = self.cut_handshake.iter().flat_map(|cut| &cut.repeated_on);
+        repeated_on.filter(|number| !self.links.contains_key(number)).count()
+    }
+
+    /// Whether the repeated PUBREL waits for its answer on an open connection.
+    pub(super) fn owes_pubcomp(&self) -> bool {
+        self.cut_handshake.as_ref().is_some_and(|cut| {
+            !cut.is_complete && cut.repeated_on.iter().any(|number| self.links.contains_key(number))
+        })
     }
 
     /// How many of the open connections began at this time or earlier.

@@ -115,13 +115,14 @@ pub enum Trial {
     Silence,
     Payloads,
     Restore,
+    Pubrel,
     Kill,
     Stop,
 }
 
 impl Trial {
     /// All trials, in the order in which they are played.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::LateBroker,
         Self::Reset,
         Self::Restart,
@@ -130,6 +131,7 @@ impl Trial {
         Self::Silence,
         Self::Payloads,
         Self::Restore,
+        Self::Pubrel,
         Self::Kill,
         Self::Stop,
     ];
@@ -145,6 +147,7 @@ impl Trial {
             Self::Silence => "silence",
             Self::Payloads => "payloads",
             Self::Restore => "restore",
+            Self::Pubrel => "pubrel",
             Self::Kill => "kill",
             Self::Stop => "stop",
         }
@@ -155,9 +158,9 @@ impl Trial {
         matches!(self, Self::LateBroker | Self::Restore | Self::Kill | Self::Stop)
     }
 
-    /// Whether it takes the connection from a client that runs.
+    /// Whether it takes the connection from a client that runs, and keeps it away for a while.
     fn is_outage(self) -> bool {
-        !self.needs_program() && self != Self::Payloads
+        !self.needs_program() && !matches!(self, Self::Payloads | Self::Pubrel)
     }
 
     fn stops_broker(self) -> bool {
@@ -176,6 +179,7 @@ impl fmt::Display for Trial {
             Self::Silence => "the network goes silent",
             Self::Payloads => "an empty and a malformed payload arrive",
             Self::Restore => "the program restarts after a command",
+            Self::Pubrel => "the connection is cut before the PUBREL of a QoS 2 message",
             Self::Kill => "the program is killed",
             Self::Stop => "the program is stopped",
         })

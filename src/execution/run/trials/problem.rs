@@ -46,6 +46,12 @@ pub(super) enum Problem {
         usual: usize,
     },
     KeepsReconnecting(usize),
+    /// It has closed this many connections at a repeated PUBREL, and has not answered it.
+    HangsUpAtPubrel(usize),
+    /// The program has ended at a repeated PUBREL. The text says how.
+    EndedAtPubrel(String),
+    /// It stays connected, but does not answer a repeated PUBREL.
+    IgnoresPubrel,
     NotSubscribed(Vec<Filter>),
     /// It no longer publishes on these regular topics. Each has its index in `Log::series`.
     StoppedPublishing(Vec<(usize, Topic)>),
@@ -194,6 +200,7 @@ impl Problem {
             Self::EndedWithoutBroker(_)
             | Self::GaveUp(_)
             | Self::MoreConnections { .. }
+            | Self::IgnoresPubrel
             | Self::MoreMessages(_)
             | Self::Growing(..)
             | Self::Changed(_)
@@ -330,6 +337,7 @@ impl Problem {
                 | Self::Qos0Subscription
                 | Self::NoKeepAlive
                 | Self::NotNoticed { .. }
+                | Self::IgnoresPubrel
                 | Self::Undecided(_)
         )
     }
@@ -368,6 +376,16 @@ impl fmt::Display for Problem {
             }
             Self::KeepsReconnecting(count) => {
                 format!("it connected {count} times, and did not stay")
+            }
+            Self::HangsUpAtPubrel(count) => {
+                format!(
+                    "it closed its connection at the repeated PUBREL, {}",
+                    counted(count, "time")
+                )
+            }
+            Self::EndedAtPubrel(how) => format!("at the repeated PUBREL, it {how}"),
+            Self::IgnoresPubrel => {
+                "it did not answer the repeated PUBREL, so that message stays in flight".to_owned()
             }
             Self::NotSubscribed(filters) => {
                 format!("it did not subscribe to {} again", listed(filters, 3))

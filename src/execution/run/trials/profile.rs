@@ -5,11 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_messaging::mqtt::packet::{Connect, Will};
-use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::mqtt::{ClientId, Message, QoS, Topic};
 use twinboard_messaging::text::{joined, listed};
 
 use super::log::Log;
@@ -33,6 +34,8 @@ pub(super) struct Profile {
     /// The payloads of those wills on whose topics it said before the first trial that it is online.
     offline_wills: Vec<Bytes>,
     pub subscriptions: Subscriptions,
+    /// The subscriptions of each of `connections`.
+    subscriptions_by_connection: Vec<Arc<Subscriptions>>,
     /// The rhythms of its regular topics, by their indexes in [`Log::series`].
     pub rhythms: BTreeMap<usize, Rhythm>,
     /// The indexes of the series whose last messages the broker retains.
@@ -82,6 +85,8 @@ impl Profile {
                 log.links_open_since(now.saturating_sub(LASTING)).max(self.connections.len());
             self.connections =
                 log.links().take(count).map(|link| Connect::clone(&link.connect)).collect();
+            self.subscriptions_by_connection =
+                log.links().take(count).map(|link| Arc::clone(&link.subscriptions)).collect();
             self.subscriptions = log
                 .links()
                 .take(count)
@@ -118,6 +123,17 @@ impl Profile {
     /// Whether it has had this client id before the first trial.
     pub(super) fn has_had_id(&self, id: &ClientId) -> bool {
         self.first_connections.iter().any(|first| first.client_id == *id)
+    }
+
+    /// The CONNECT of each connection that subscribes to this topic with QoS 2.
+    pub(super) fn qos2_subscribers(&self, topic: &Topic) -> impl Iterator<Item = &Connect> {
+        let all = self.connections.iter().zip(&self.subscriptions_by_connection);
+        let matching = all.filter(|(_, subscriptions)| {
+            subscriptions
+                .iter()
+                .any(|(filter, qos)| *qos == QoS::ExactlyOnce && filter.matches(topic))
+        });
+        matching.map(|(connect, _)| connect)
     }
 
     /// The longest keep-alive of the client's connections.

@@ -5,8 +5,9 @@ use std::fmt;
 
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command, NodeName};
-use twinboard_messaging::cable::CableCommand;
-use twinboard_messaging::mqtt::{ClientId, Message};
+use twinboard_messaging::cable::fault::CutBefore;
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, PacketKind, Topic};
 use twinboard_messaging::text::listed;
 
 use super::Subject;
@@ -32,7 +33,12 @@ pub enum Step {
     Silence,
     /// Ends the client's connections, and answers CONNECT with "server unavailable".
     Refuse,
-    /// Ends `Cut`, `Silence` and `Refuse`.
+    /// Ends the connection of this client once, in place of its next PUBREL for this topic.
+    CutBeforePubrel {
+        client: ClientId,
+        topic: Topic,
+    },
+    /// Ends `Cut`, `Silence`, `Refuse` and `CutBeforePubrel`.
     Mend,
     Publish(Vec<Message>),
 }
@@ -58,6 +64,14 @@ impl Step {
             Self::Cut => on_cable(CableCommand::cut()),
             Self::Silence => on_cable(CableCommand::cut_silently()),
             Self::Refuse => TrialRequest::Refuse(cable).into(),
+            Self::CutBeforePubrel { client, topic } => {
+                let selector = PacketSelector {
+                    topic: Filter::parse(topic.as_str()).ok(),
+                    client: Some(client.as_str().to_owned()),
+                    ..PacketSelector::next_of(PacketKind::PUBREL)
+                };
+                on_cable(CableCommand::Set(Fault::one_way(Direction::In, CutBefore(selector))))
+            }
             Self::Mend => on_cable(CableCommand::Mend),
             Self::Publish(messages) => TrialRequest::Publish { broker, messages }.into(),
         }
@@ -79,6 +93,7 @@ impl fmt::Display for Step {
             Self::Cut => "cut the cable",
             Self::Silence => "cut the cable silently",
             Self::Refuse => "refuse CONNECT",
+            Self::CutBeforePubrel { .. } => "cut the cable before the next PUBREL",
             Self::Mend => "mend the cable",
             Self::Publish(messages) => {
                 let topics = messages.iter().map(|message| &message.topic);

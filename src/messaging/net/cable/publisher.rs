@@ -17,7 +17,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(10);
 
 impl CableConnector {
     /// Connects, and returns when the broker has accepted the client. A task then publishes the
-    /// messages, which must have QoS 1, each after the PUBACK of the one before.
+    /// messages, which must have QoS 1 or 2, each after the handshake of the one before.
     ///
     /// # Errors
     /// If the broker does not accept it.
@@ -35,7 +35,12 @@ impl CableConnector {
                 client
                     .send(&Packet::Publish(Publish { properties: message.properties, ..publish }))
                     .await?;
-                client.next().await?;
+                if let Packet::PubRec(ack) = client.next().await?
+                    && !ack.reason.is_error()
+                {
+                    client.send(&Packet::PubRel(ack.id.into())).await?;
+                    client.next().await?;
+                }
             }
             client.send(&Packet::Disconnect(Notice::default())).await
         });

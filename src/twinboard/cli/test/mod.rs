@@ -71,7 +71,7 @@ pub(crate) struct Test {
     #[arg(long, value_name = "TRIAL", value_parser = trial_parser(), value_delimiter = ',', hide_possible_values = true)]
     skip: Vec<Trial>,
     /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure, and its topic
-    /// gets the bad payloads
+    /// gets the bad payloads. The trial `pubrel` sends it with QoS 2
     #[arg(long, value_name = "TOPIC=PAYLOAD", value_parser = message)]
     send: Option<Message>,
     /// Wait at least this long for a program that retries, wakes up or publishes rarely
@@ -236,7 +236,7 @@ impl Test {
         }
         Ok(Plan {
             is_thorough: self.only.is_empty()
-                && self.skip.iter().all(|trial| *trial == Trial::Payloads),
+                && self.skip.iter().all(|trial| matches!(trial, Trial::Payloads | Trial::Pubrel)),
             is_supervised: self.restart,
             patience: Duration::from_secs(self.patience.unwrap_or(0)),
             command: self.send.clone(),
@@ -298,5 +298,23 @@ impl Test {
                 ("broker.conf".to_owned(), conf),
             ]),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
+    use super::Test;
+
+    #[test]
+    fn a_test_without_payloads_or_pubrel_is_still_a_full_one() {
+        for (skipped, is_thorough) in [("pubrel", true), ("pubrel,payloads", true), ("kill", false)]
+        {
+            let words = ["test", "--skip", skipped, "--", "lamp"];
+            let matches = Test::augment_args(Command::new("test")).get_matches_from(words);
+            let plan = Test::from_arg_matches(&matches).expect("valid flags").plan();
+            assert_eq!(plan.expect("a plan").is_thorough, is_thorough, "{skipped}");
+        }
     }
 }

@@ -73,7 +73,7 @@ impl Testing {
 /// The trials that may be played in the lab: the board keeps its data, and a real device gets no bad payloads.
 fn harmless_trials(subject: &Subject) -> Vec<Trial> {
     let is_harmless = |trial: &Trial| match trial {
-        Trial::EmptyDisk | Trial::Restore => false,
+        Trial::EmptyDisk | Trial::Restore | Trial::Pubrel => false,
         Trial::Payloads => subject.program().is_some(),
         _ => true,
     };

@@ -11,6 +11,7 @@ mod errors;
 mod learning;
 mod outages;
 mod payloads;
+mod pubrel;
 mod recovery;
 mod waits;
 
@@ -182,6 +183,7 @@ impl Player {
         let mut findings = match trial {
             Trial::Payloads => self.play_payloads().await,
             Trial::Restore => self.play_restore().await,
+            Trial::Pubrel => self.play_pubrel().await,
             Trial::Kill | Trial::Stop => self.play_ending(trial).await,
             _ => self.play_outage(trial).await,
         };
@@ -252,6 +254,7 @@ impl Player {
             (Trial::Restore, _) if self.answers.iter().all(|answer| !answer.is_state) => {
                 "the command was sent twice, and did not get a retained state as its answer each time"
             }
+            (Trial::Pubrel, _) => return self.pubrel_target().err(),
             (Trial::Kill, _) if !self.has_status() => {
                 "it has no will, and no message of it looks like a status"
             }
@@ -270,7 +273,7 @@ impl Player {
         let earlier =
             self.problems.iter().find(|(trial, problem)| trial.is_outage() && blocks(problem));
         if let Some((earlier, _)) = earlier
-            && trial.is_outage()
+            && (trial.is_outage() || trial == Trial::Pubrel)
         {
             return Some(Problem::Undecided(format!("it must pass `{}` first", earlier.name())));
         }

@@ -267,7 +267,7 @@ impl Player {
     }
 
     /// What is wrong with a client that is back. `problems` are its lasting differences.
-    async fn problems_after_recovery(
+    pub(super) async fn problems_after_recovery(
         &mut self,
         trial: Trial,
         failure: &Range<Duration>,

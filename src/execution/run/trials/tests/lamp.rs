@@ -160,6 +160,34 @@ pub(super) enum Habit {
     DeafAtFirst,
     /// An error ends its thread for the readings when it loses its connection.
     LossEndsReadings,
+    /// It subscribes with QoS 2, and answers each PUBREL.
+    Qos2,
+    /// Like `Qos2`, but it closes its connection at the PUBREL of an earlier connection's message.
+    HangsUpAtPubrel,
+    /// Like `HangsUpAtPubrel`, and it then connects again at once.
+    HangsUpWithoutPause,
+    /// Like `HangsUpAtPubrel`, but it answers the third such PUBREL.
+    HangsUpTwice,
+    /// Like `Qos2`, but it ends at such a PUBREL.
+    DiesOfPubrel,
+    /// Like `Qos2`, but it does not answer such a PUBREL.
+    IgnoresPubrel,
+}
+
+impl Habit {
+    fn qos(self) -> QoS {
+        match self {
+            Self::Qos2
+            | Self::HangsUpAtPubrel
+            | Self::HangsUpWithoutPause
+            | Self::HangsUpTwice
+            | Self::DiesOfPubrel
+            | Self::IgnoresPubrel
+            | Self::CleanSession
+            | Self::AlwaysStartsClean => QoS::ExactlyOnce,
+            _ => QoS::AtLeastOnce,
+        }
+    }
 }
 
 /// What Python prints after its heading, for an error in a callback of paho.
@@ -199,6 +227,9 @@ pub(super) struct Lamp {
     is_deaf: bool,
     has_network_thread: bool,
     crashes_at: Duration,
+    /// The last message for which it has sent PUBREC on this connection.
+    received: Option<PacketId>,
+    hang_ups: usize,
 }
 
 impl Lamp {
@@ -226,6 +257,8 @@ impl Lamp {
             is_deaf: false,
             has_network_thread: true,
             crashes_at: Duration::MAX,
+            received: None,
+            hang_ups: 0,
         }
     }
 
@@ -393,6 +426,7 @@ impl Lamp {
     fn greet(&mut self, network: &mut Network, link: u64) {
         self.link = Some(link);
         self.connections += 1;
+        self.received = None;
         if self.has(Habit::TwoConnections)
             || self.has(Habit::SecondConnectionDies) && self.connections == 1
         {
@@ -417,7 +451,7 @@ impl Lamp {
                 network,
                 Packet::Subscribe(Subscribe::new(
                     PacketId::MIN,
-                    vec![(filter.clone(), QoS::AtLeastOnce.into())],
+                    vec![(filter.clone(), self.model.habit.qos().into())],
                 )),
             );
         }
@@ -471,7 +505,30 @@ impl Lamp {
                 if self.has(Habit::LeavesAfterEachMessage) {
                     self.send(network, Packet::Disconnect(Notice::default()));
                 }
+            } else if let Packet::PubRel(ack) = packet {
+                self.release(network, ack.id)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Handles a PUBREL.
+    fn release(&mut self, network: &mut Network, id: PacketId) -> Result<(), ()> {
+        let is_known = self.received == Some(id);
+        let hangs_up =
+            self.has(Habit::HangsUpAtPubrel) || self.has(Habit::HangsUpTwice) && self.hang_ups < 2;
+        match (self.model.habit, self.link) {
+            (Habit::DiesOfPubrel, _) if !is_known => return Err(()),
+            (Habit::IgnoresPubrel, _) if !is_known => {}
+            (Habit::HangsUpWithoutPause, Some(link)) if !is_known => {
+                network.close(link);
+                self.connect(network)?;
+            }
+            (_, Some(link)) if !is_known && hangs_up => {
+                self.hang_ups += 1;
+                network.close(link);
+            }
+            _ => self.send(network, Packet::PubComp(id.into())),
         }
         Ok(())
     }
@@ -516,7 +573,12 @@ impl Lamp {
         }
         // Behind a wildcard, it also receives its own messages, which have QoS 0.
         let Some(id) = publish.packet_id else { return Ok(()) };
-        self.send(network, Packet::PubAck(id.into()));
+        if publish.qos == QoS::ExactlyOnce {
+            self.received = Some(id);
+            self.send(network, Packet::PubRec(id.into()));
+        } else {
+            self.send(network, Packet::PubAck(id.into()));
+        }
         if payload == b"ON" && !self.is_deaf && !self.is_starting(Habit::DeafAtFirst, network.now) {
             self.is_on = true;
             (0..self.times(Habit::AddsHandlers, Habit::AnswersOnOldConnection))

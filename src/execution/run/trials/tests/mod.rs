@@ -6,6 +6,7 @@
 mod advice;
 mod lamp;
 mod network;
+mod pubrel;
 mod targets;
 
 use std::time::Duration;
@@ -145,7 +146,11 @@ fn models(habit: Habit) -> impl Iterator<Item = Model> {
 fn first_finding(results: &Results) -> String {
     assert_eq!(results.failure, None);
     let found = results.outcomes.iter().find(|outcome| {
-        outcome.grade != Grade::Ok && !(cfg!(windows) && outcome.trial == Trial::Stop)
+        // Most lamps subscribe with QoS 1.
+        let has_no_qos2 = (outcome.trial, outcome.grade) == (Trial::Pubrel, Grade::Skipped);
+        outcome.grade != Grade::Ok
+            && !has_no_qos2
+            && !(cfg!(windows) && outcome.trial == Trial::Stop)
     });
     found
         .map(|outcome| format!("{} {}: {}", outcome.grade, outcome.trial.name(), outcome.text))

@@ -14,11 +14,13 @@ use twinboard_messaging::broker::{
 };
 use twinboard_messaging::cable::{CableCommand, Direction};
 use twinboard_messaging::mqtt::packet::{ConnAck, Connect, ProtocolLevel, Publish};
-use twinboard_messaging::mqtt::{Packet, PacketId, Properties, Reason, codec};
+use twinboard_messaging::mqtt::{Packet, PacketId, Properties, QoS, Reason, codec};
 
 use crate::run::trials::{Step, Subject};
 use crate::trace::fact::{Attempts, Fact};
-use crate::trace::{CableEnds, Endpoint, Entry, Event, Trace, TraceBuilder};
+use crate::trace::{
+    CableEnds, Endpoint, Entry, Event, ObservedPacket, PacketOutcome, Trace, TraceBuilder,
+};
 
 pub(super) struct Network {
     pub now: Duration,
@@ -84,13 +86,16 @@ impl Network {
                 self.reset();
             }
             Step::EraseDisk => self.disk = StoredState::default(),
-            Step::EndSession(client) => self.input(Input::EndSession { client }),
+            Step::EndSession(client) => {
+                assert!(self.inboxes.is_empty(), "a world ends no session of a connected client");
+                self.input(Input::EndSession { client });
+            }
             Step::Reset => self.reset(),
             Step::Cut | Step::Refuse => {
                 self.cable = step;
                 self.reset();
             }
-            Step::Silence | Step::Mend => self.cable = step,
+            Step::Silence | Step::CutBeforePubrel { .. } | Step::Mend => self.cable = step,
             Step::Publish(messages) => {
                 let number = self.open(None, Connect::unknown(ProtocolLevel::V5));
                 for message in messages {
@@ -99,6 +104,9 @@ impl Network {
                         number,
                         Packet::Publish(Publish { properties: message.properties, ..publish }),
                     );
+                    if message.qos == QoS::ExactlyOnce {
+                        self.send(number, Packet::PubRel(PacketId::MIN.into()));
+                    }
                 }
                 self.close(number);
             }
@@ -184,6 +192,18 @@ impl Network {
         self.inboxes.remove(&number).is_some()
     }
 
+    /// Ends a connection in place of a packet of the broker, once.
+    fn cut_before(&mut self, number: u64, packet: &Packet) {
+        let mut bytes = BytesMut::new();
+        codec::write(packet, ProtocolLevel::V5, &mut bytes);
+        let arrived = ObservedPacket::arrived(Direction::In, self.now, bytes.freeze());
+        let cut = ObservedPacket { outcome: PacketOutcome::Cut, ..arrived };
+        let event = self.builder.packet(number, cut).expect("an open connection");
+        self.record(event);
+        self.cable = Step::Mend;
+        self.close(number);
+    }
+
     fn trace_packet(&mut self, number: u64, direction: Direction, packet: &Packet) {
         let mut bytes = BytesMut::new();
         codec::write(packet, ProtocolLevel::V5, &mut bytes);
@@ -203,6 +223,11 @@ impl Network {
         }
         for output in outputs {
             match output {
+                Output::Send { conn, packet: packet @ Packet::PubRel(_) }
+                    if matches!(self.cable, Step::CutBeforePubrel { .. }) =>
+                {
+                    self.cut_before(conn.0, &packet);
+                }
                 Output::Send { conn, packet } => {
                     self.trace_packet(conn.0, Direction::In, &packet);
                     self.inboxes.entry(conn.0).and_modify(|inbox| inbox.push(packet));
