@@ -1,7 +1,6 @@
 //! A saved run has a digest of its built-in scenario. The run must still open after a change of that scenario that has no
 //! effect in simulated time. After any other change, it gets the files that it was saved with.
 
-use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::folder::Folder;
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
@@ -19,18 +18,47 @@ pub(crate) const EQUIVALENT: [(&str, &str); 10] = [
     ("8b96ea5c", "73a81191"),
 ];
 
-/// The released digests of `primary-backup`, whose sensor did not wait for its worker.
-const WITHOUT_WAITING: [&str; 3] = ["2ece4d12", "2f7e5c23", "4363befe"];
+/// The files that a built-in scenario had before a change that gives another run.
+struct Earlier {
+    scenario: &'static str,
+    /// Each released digest whose run these files give. [`EQUIVALENT`] does not apply to them.
+    digests: &'static [&'static str],
+    /// The name and text of each file that was different. The copies are in `earlier`.
+    files: &'static [(&'static str, &'static str)],
+}
+
+const EARLIER: &[Earlier] = &[
+    // The sensor did not wait for its worker.
+    Earlier {
+        scenario: "primary-backup",
+        digests: &["ae9c8926", "f045e2a1", "2ece4d12", "2f7e5c23", "4363befe"],
+        files: &[("scenario.toml", include_str!("earlier/primary-backup/scenario.toml"))],
+    },
+];
+
+/// The digest that a run without one is taken to have: that of the release f6fa738e.
+const DEFAULT_DIGESTS: [(&str, &str); 9] = [
+    ("backup-by-programs", "9597053b"),
+    ("cluster", "c234a9df"),
+    ("counting", "6ca64b59"),
+    ("dual-board", "77c71ac2"),
+    ("gateway", "73a81191"),
+    ("greenhouse", "a4efd5aa"),
+    ("new", "3c695a7e"),
+    ("primary-backup", "a3088fd4"),
+    ("redundant-tree", "903e9be5"),
+];
 
 /// The files for a run with this digest, if the present ones would give another run.
-pub(crate) fn earlier_files(scenario: &str, saved: &str) -> Option<Folder> {
-    if !WITHOUT_WAITING.contains(&saved) {
-        return None;
-    }
+pub(crate) fn earlier_files(scenario: &str, saved: Option<&str>) -> Option<Folder> {
+    let default = DEFAULT_DIGESTS.iter().find(|(name, _)| *name == scenario);
+    let saved = saved.or(default.map(|(_, digest)| *digest))?;
+    let earlier =
+        EARLIER.iter().find(|it| it.scenario == scenario && it.digests.contains(&saved))?;
     let mut folder = Folder::builtin(scenario)?;
-    let text = folder.files.get_mut(SCENARIO_FILE)?;
-    *text =
-        text.split_inclusive('\n').filter(|line| !line.starts_with("waits_for_tallies")).collect();
+    for (name, text) in earlier.files {
+        folder.files.insert((*name).to_owned(), (*text).to_owned());
+    }
     Some(folder)
 }
 

@@ -256,3 +256,45 @@ fn only_released_runs_of_primary_backup_have_a_race_at_their_start() {
     assert_ne!(seeds_with_a_race(&released), [0_u64; 0]);
     check_round_trip(&released);
 }
+
+/// The checksum of the first 20 s of a scenario's script with seed 3, as the files of each release give it. An empty
+/// digest stands for a run without one.
+const RELEASED_RUNS: [(&str, &[&str], u32); 10] = [
+    ("backup-by-programs", &["fea51cbb", "c0ca0d7a", "9597053b", ""], 1_604_838_831),
+    ("cluster", &["c234a9df", ""], 505_842_792),
+    ("counting", &["af626030", "7770ab1d", "6ca64b59", ""], 988_292_111),
+    (
+        "dual-board",
+        &[
+            "b6d3e692", "e9ee333e", "2eb2a6fd", "ae58118f", "dfc690c9", "c203b44c", "a6cc1ae8",
+            "77c71ac2", "",
+        ],
+        2_841_482_281,
+    ),
+    ("gateway", &["6183dd30", "8b96ea5c", "73a81191", ""], 2_196_230_531),
+    ("greenhouse", &["a4efd5aa", ""], 962_862_282),
+    ("new", &["3c695a7e", ""], 1_068_515_018),
+    (
+        "primary-backup",
+        &["ae9c8926", "f045e2a1", "2ece4d12", "2f7e5c23", "4363befe"],
+        3_048_082_812,
+    ),
+    ("primary-backup", &["a3088fd4", ""], 3_022_965_275),
+    ("redundant-tree", &["0caa9799", "adc1bc4e", "46b0f477", "903e9be5", ""], 2_632_595_421),
+];
+
+/// If this fails after a change of a built-in scenario, keep its earlier files in `compat/digests.rs`.
+#[test]
+fn a_released_run_stays_the_same_when_its_scenario_changes() {
+    for (name, digests, checksum) in RELEASED_RUNS {
+        for saved in digests {
+            let line = if saved.is_empty() { String::new() } else { format!("digest = '{saved}'") };
+            let spec = RunSpec::read(&format!("run = 1\nscenario = '{name}'\nseed = 3\n{line}"));
+            let spec = spec.expect("a run");
+            let system = Arc::new(spec.to_system().expect("a scenario"));
+            let mut timeline = Timeline::new(system, spec).expect("a run");
+            timeline.jump_to_time(Duration::from_secs(20));
+            assert_eq!(timeline.checksum(), checksum, "{name} with the digest {saved:?}");
+        }
+    }
+}

@@ -257,8 +257,7 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
         None => return Err(RunSpecError::Invalid("it does not begin with `run = 1`".to_owned())),
     }
     let raw: Raw = toml::from_str(text).map_err(|why| invalid(&why))?;
-    let earlier =
-        raw.digest.as_ref().and_then(|saved| digests::earlier_files(&raw.scenario, saved));
+    let earlier = digests::earlier_files(&raw.scenario, raw.digest.as_deref());
     let scenario = match (raw.files, earlier) {
         (Some(files), _) => Source::Files(Folder::of(&raw.scenario, files)),
         (None, Some(folder)) => Source::Files(folder),
