@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::mqtt::packet::Publish;
@@ -17,6 +18,8 @@ use crate::verdict::ledger::{Delivery, Ledger};
 
 /// A frozen program is taken to have read the packets beyond this number.
 const MAX_UNREAD: usize = 20_000;
+/// A client that has only waited for its marker sends DISCONNECT within this time.
+const MARKER_TIME: Duration = Duration::from_secs(2);
 
 /// A PUBLISH that has come to a client.
 #[derive(Debug, Clone)]
@@ -44,6 +47,9 @@ pub(super) struct Inbox {
     /// What has happened on its last connection.
     got_retained: bool,
     got_live: bool,
+    /// When a message of its own without the retain flag last came back to it.
+    marker_at: Option<Duration>,
+    has_left_at_marker: bool,
     pub has_sent_disconnect: bool,
 }
 
@@ -59,9 +65,10 @@ impl Inbox {
         !self.unread.is_empty()
     }
 
-    /// Whether the client has read retained messages, and has left before any other came.
+    /// Whether the client has read retained messages, and has left before any other came. Or it has
+    /// left at its *marker*: a message to itself, which shows that all retained ones have arrived.
     pub(super) fn has_only_fetched_a_state(&self) -> bool {
-        self.got_retained && !self.got_live && self.has_sent_disconnect
+        self.has_left_at_marker || (self.got_retained && !self.got_live && self.has_sent_disconnect)
     }
 }
 
@@ -115,7 +122,12 @@ impl Ledger {
                     self.count_receipt(id, &arrival);
                 }
             }
-            Some(Packet::Disconnect(_)) => subscriber.inbox.has_sent_disconnect = true,
+            Some(Packet::Disconnect(_)) => {
+                let inbox = &mut subscriber.inbox;
+                inbox.has_sent_disconnect = true;
+                inbox.has_left_at_marker =
+                    inbox.marker_at.is_some_and(|at| self.now <= at + MARKER_TIME);
+            }
             _ => {}
         }
     }
@@ -123,7 +135,12 @@ impl Ledger {
     fn read(&mut self, id: SubscriberId, arrival: &Arrival) {
         let Some((event, publish)) = arrival.packet() else { return };
         let Some(subscriber) = self.book.subscribers.get_mut(id) else { return };
+        let message = arrival.delivery.and_then(|(key, _)| self.messages.get(key));
         let inbox = &mut subscriber.inbox;
+        if message.is_some_and(|it| !it.retain && it.publisher_key() == subscriber.account.session)
+        {
+            inbox.marker_at = Some(self.now);
+        }
         inbox.got_retained |= publish.retain;
         inbox.got_live |= !publish.retain;
         if publish.qos == QoS::ExactlyOnce
