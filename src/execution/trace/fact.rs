@@ -110,6 +110,12 @@ pub enum Fact {
         program: NodeName,
         is_success: bool,
     },
+    /// The connection of a client from outside that has taken the place of a built-in program; none
+    /// when it has ended, or the program runs again.
+    Successor {
+        program: NodeName,
+        connection: Option<u64>,
+    },
     /// A built-in program has ended before it processed this number of received messages.
     Unprocessed {
         program: NodeName,

@@ -18,6 +18,7 @@ use super::history::History;
 use super::reading::conduct::{Attempts, Conduct};
 use super::reading::lost_states::LastStates;
 use super::request::Launch;
+use super::snapshot::RunState;
 use super::stored_data::{StartNote, Unassigned};
 use crate::trace::wall_clock::WallClock;
 use crate::trace::{Connection, PacketEvent};
@@ -58,6 +59,8 @@ pub struct LabView {
     /// The user's own clients, in the order of their first connections.
     #[doc(hidden)]
     pub clients: Vec<Client>,
+    /// The built-in programs whose places such clients have taken.
+    pub(crate) successors: BTreeMap<NodeName, Successor>,
     /// The usual mistakes that these clients have made, the newest first; for a program, since its
     /// last start.
     #[doc(hidden)]
@@ -112,6 +115,16 @@ pub struct LiveView {
     /// The status and the body of the answer to the user's last HTTP request to each board; none
     /// until it comes.
     pub http_answers: BTreeMap<HostName, Option<HttpAnswer>>,
+}
+
+/// A client from outside that is connected with the client id of a built-in program, which does not
+/// run. Meanwhile, that program's view stands for the client: it runs, and has the states that the
+/// client's packets show.
+#[derive(Debug, Clone)]
+pub struct Successor {
+    pub client: Client,
+    /// How the built-in program has ended.
+    pub built_in: RunState,
 }
 
 /// The status and the body of an HTTP response, or why there is none.

@@ -336,6 +336,7 @@ impl WorldRecord {
                 held,
                 breaches: Vec::new(),
                 clients: self.ledger.clients.iter().cloned().collect(),
+                successors: BTreeMap::new(),
                 mistakes: Arc::clone(&self.mistakes),
                 causes: Arc::clone(&self.causes),
                 totals: Arc::clone(&self.ledger.totals),

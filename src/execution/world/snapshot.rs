@@ -353,6 +353,7 @@ impl Snapshot {
             program.run == RunState::Running
                 && program.is_online()
                 && program.setup.is_built_in()
+                && self.successor(&program.name).is_none()
                 && self.broker_of(program) == Some(board)
         })
     }

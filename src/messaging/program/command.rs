@@ -15,7 +15,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::keys::Keys;
-use super::kind::{Facts, Kind, Source, Start, start};
+use super::kind::{Facts, Kind, Setup, Source, Start, start};
 use super::sensors::values::next_value;
 use super::sensors::{MAX_BYTES, Sensor, SensorTopic, payload, read};
 use super::state::ReceivedMessage;
@@ -184,6 +184,22 @@ impl Mirror {
         Self { settings, state, mirrored, published_topics: BTreeSet::new(), random: seed }
     }
 
+    /// The mirror of a client that has taken the place of the built-in program with this setup. It
+    /// reads the sensors only on that program's topics.
+    #[doc(hidden)]
+    pub fn in_place_of(setup: &Setup) -> Self {
+        let sensors = setup.sensors.to_vec();
+        let is_bound = vec![true; sensors.len()];
+        let topics = setup.sensor_topics.to_vec();
+        let mut mirror =
+            Self::new(Arc::new(Settings { words: Vec::new(), sensors, topics, is_bound }), 0);
+        for sensor in &mut mirror.state.remote_sensors {
+            let source = setup.sensor_topics.iter().find(|topic| topic.has(sensor.place));
+            sensor.topic = source.map(|source| source.topic.clone());
+        }
+        mirror
+    }
+
     /// Gives an own sensor a value, or its next one. Returns the line that tells the program.
     pub fn click(
         &mut self,
@@ -319,7 +335,7 @@ impl Program for Mirror {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::program::{SensorState, Setup};
+    use crate::program::SensorState;
 
     fn mirror() -> Mirror {
         let keys = "command = ['x']

@@ -102,7 +102,7 @@ impl Menu {
                         (node.name().to_string(), &[][..])
                     }
                 };
-                for &action in actions(node.run(), board) {
+                for &action in actions(snapshot.own_run(node), board) {
                     let command = Command::Node { node: node.name().clone(), action };
                     add(format!("{action} {description}"), command);
                 }

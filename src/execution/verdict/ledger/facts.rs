@@ -113,6 +113,11 @@ impl Ledger {
                 let event = Event::Node { node: program, action: Action::Restart };
                 self.follow(&Arc::new(Entry { event, ..Entry::clone(entry) }));
             }
+            Fact::Successor { program, connection } => {
+                if let Some(connection) = connection {
+                    self.successor_connected(&program, connection);
+                }
+            }
             Fact::DiskErased { board } => self.erase_state(&board),
             Fact::LinesDropped { board, count } => {
                 let total = Arc::make_mut(&mut self.totals).dropped_lines.entry(board).or_default();

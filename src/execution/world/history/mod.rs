@@ -72,6 +72,10 @@ pub enum ChangeKind {
     /// the system.
     Connected(Option<HostName>),
     Disconnected,
+    /// A [successor](super::lab_view::Successor) has taken the place of a program, or has left it.
+    Successor {
+        has_come: bool,
+    },
     /// A command that breaks or repairs the part.
     Command(Arc<Entry>),
     /// Something was lost or refused.
@@ -288,6 +292,10 @@ impl History {
                 self.last_edit = entry.number;
             }
             Event::Note(_) => {
+                if let Some(Fact::Successor { program, connection }) = entry.event.fact() {
+                    let has_come = connection.is_some();
+                    self.add(program.as_str(), entry, ChangeKind::Successor { has_come });
+                }
                 if let Some((board, _)) = entry.event.broker_failure() {
                     let problem = Problem::Reported(Arc::clone(entry));
                     self.add(board.as_str(), entry, ChangeKind::Problem(problem));

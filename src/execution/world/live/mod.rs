@@ -281,6 +281,8 @@ struct World {
     ports: PortChoice,
     /// The user's own programs.
     commands: BTreeMap<NodeName, NodeIndex>,
+    /// The built-in programs that have a successor, by the number of its connection.
+    successors: BTreeMap<u64, NodeIndex>,
     /// The folder in which they run.
     folder: PathBuf,
     has_one_client: bool,
@@ -351,6 +353,7 @@ impl World {
             observers,
             ports: if auto_ports { PortChoice::Free } else { lab.ports },
             commands: BTreeMap::new(),
+            successors: BTreeMap::new(),
             folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
             has_one_client: lab.has_one_client,
             unread_sensors: lab.unread_sensors,
@@ -446,6 +449,7 @@ impl World {
         let cables: BTreeSet<_> = cables.collect();
         self.observers.cables.lock().retain(|name, _| cables.contains(name));
         let commands = system.programs().filter(|(.., program)| program.setup.command().is_some());
+        self.successors.clear();
         self.commands = commands.map(|(index, name, _)| (name.clone(), index)).collect();
 
         self.system = system;

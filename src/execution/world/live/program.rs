@@ -17,6 +17,7 @@ use super::WorldContext;
 use super::bridge_state::{WithBridgeState, notification, unpublished_state};
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
+use super::own_programs::successors::FollowedSuccessor;
 use super::remote_client::RemoteClient;
 use super::waiting_counter::{TallyState, WaitingCounter};
 use crate::trace::Endpoint;
@@ -30,6 +31,8 @@ pub(crate) struct ProgramNode {
     pub run: RunState,
     /// What it showed when it last ran.
     pub state: ProgramState,
+    /// The client that has taken its place while it does not run.
+    pub successor: Option<FollowedSuccessor>,
     pub cable: DialledCable,
     /// Whether its bridge is connected, as the lab has last told its present process.
     told_bridge_state: Option<bool>,
@@ -55,7 +58,7 @@ impl ProgramNode {
         }
         let run = RunState::Stopped;
         let state = ProgramState::default();
-        Ok(Self { handle: None, run, state, cable, told_bridge_state: None })
+        Ok(Self { handle: None, run, state, successor: None, cable, told_bridge_state: None })
     }
 
     /// What it shows, or showed when it last ran.

@@ -30,7 +30,7 @@ use crate::world::commands::cut_looping_bridge;
 use crate::world::lab_view::{LiveView, NetworkView};
 use crate::world::live::reports::WorldReport;
 use crate::world::reading::conduct::Attempts;
-use crate::world::snapshot::Snapshot;
+use crate::world::snapshot::{RunState, Snapshot};
 use crate::world::view::{self, BrokerInfo, HostInfo, NodeInfo};
 use crate::world::{cable_events, observed};
 
@@ -239,6 +239,7 @@ impl World {
     /// The present state of the world. It also records how many reports were lost since the last.
     pub(super) async fn snapshot(&mut self) -> Snapshot {
         self.tell_bridge_states();
+        self.follow_successors(self.clock.now());
         self.record_totals();
         let lost = self.report_sender.take_lost();
         if lost > 0 {
@@ -263,6 +264,7 @@ impl World {
             archived_states: self.archived_states.clone(),
             ..self.record.snapshot(&self.system, now, &hosts, self.cable_views(), journeys)
         };
+        snapshot.lab.successors = self.successor_views().collect();
         if is_due {
             self.breaches = self.record.inspect(&snapshot);
         }
@@ -277,9 +279,13 @@ impl World {
         for index in self.system.indexes().filter(|index| index.host == host) {
             nodes.push(match self.node(index) {
                 LiveNode::Broker(_) => NodeInfo::Broker(self.broker_info(index).await),
-                LiveNode::Program(program) => {
-                    NodeInfo::Program { run: program.run.clone(), state: program.state() }
-                }
+                LiveNode::Program(program) => match &program.successor {
+                    Some(successor) => NodeInfo::Program {
+                        run: RunState::Running,
+                        state: successor.state().clone(),
+                    },
+                    None => NodeInfo::Program { run: program.run.clone(), state: program.state() },
+                },
                 LiveNode::Command(command) => {
                     NodeInfo::Program { run: command.run.clone(), state: command.state() }
                 }

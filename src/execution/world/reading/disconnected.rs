@@ -195,6 +195,7 @@ impl Snapshot {
             ChangeKind::Problem(Problem::LostPacket(_))
             | ChangeKind::Command(_)
             | ChangeKind::Connected(_)
+            | ChangeKind::Successor { .. }
             | ChangeKind::Disconnected => true,
             ChangeKind::Value(..) => false,
         });

@@ -15,6 +15,7 @@ pub mod lost_states;
 pub mod pending;
 pub mod recovery;
 mod stale_states;
+mod successors;
 mod takeovers;
 pub mod truth;
 mod unprocessed;

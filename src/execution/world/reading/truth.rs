@@ -230,6 +230,10 @@ pub fn tiles(snapshot: &Snapshot) -> Vec<Tile<'_>> {
     let tiles =
         all.iter().filter(|(.., sensor)| sensor.of.is_some()).filter_map(|(id, viewer, shown)| {
             let (owner, truth) = owners.get(id)?;
+            // A successor may have got the state on another connection.
+            if shown.state.is_none() && snapshot.successor(&viewer.name).is_some() {
+                return None;
+            }
             Some(Tile { viewer, shown, owner: Owner::Program(owner), truth })
         });
     tiles.chain(device_tiles(snapshot)).collect()
@@ -251,7 +255,9 @@ pub(in crate::world) fn disagreement(
             return Some(format!("{} does not know {title}", name_of(name)));
         }
         // The lab knows the sensors of the user's own program only from its messages.
-        if sensor.state.is_none() && program.setup.command().is_some() {
+        let is_users =
+            program.setup.command().is_some() || snapshot.successor(&program.name).is_some();
+        if sensor.state.is_none() && is_users {
             continue;
         }
         let (other, expected) = *first.entry(id).or_insert((name, sensor));

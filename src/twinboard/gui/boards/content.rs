@@ -68,16 +68,23 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let middle = room.center().y + 2.0 * sizes.line();
     let top = middle.min(room.bottom() - sizes.control);
     let above = room.with_max_y(top - space::S);
-    let queue =
-        Queue::of(window.cx, window.program).map(|it| it.sentence(window.cx, window.program));
+    let detail = if window.successor().is_some() {
+        Some("Your client has taken its place.".to_owned())
+    } else {
+        Queue::of(window.cx, window.program).map(|it| it.sentence(window.cx, window.program))
+    };
     let layout = |font: FontId| {
         let mut text = LayoutJob::default();
         text.wrap.max_width = above.width();
         text.wrap.max_rows = how_many(above.height(), font.size * 1.25);
         text.halign = Align::Center;
         text.append(&reason, 0.0, TextFormat::simple(font, palette.weak));
-        if let Some(queue) = &queue {
-            text.append(&format!("\n{queue}"), 0.0, TextFormat::simple(sizes.font(), palette.text));
+        if let Some(detail) = &detail {
+            text.append(
+                &format!("\n{detail}"),
+                0.0,
+                TextFormat::simple(sizes.font(), palette.text),
+            );
         }
         ui.painter().layout_job(text)
     };
@@ -86,7 +93,7 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let corner = pos2(above.center().x, (above.bottom() - galley.size().y).max(above.top()));
     ui.painter().galley(corner, galley, palette.text);
     let id = ui.scope_id().with("inactive");
-    for (index, words) in [&reason].into_iter().chain(&queue).enumerate() {
+    for (index, words) in [&reason].into_iter().chain(&detail).enumerate() {
         controls::name_painted(ui, id.with(index), above, words).on_hover_text(&reason);
     }
     let place = Align2::CENTER_TOP.anchor_size(pos2(room.center().x, top), button.size(ui));

@@ -64,7 +64,7 @@ pub(crate) fn handle(
         return true;
     }
     let Some((_, view)) = node.and_then(|node| snapshot.node(node)) else { return false };
-    let action = if view.run().is_alive() { Action::Restart } else { Action::Start };
+    let action = if snapshot.own_run(view).is_alive() { Action::Restart } else { Action::Start };
     outbox.send(Command::Node { node: view.name().clone(), action });
     true
 }
@@ -103,7 +103,7 @@ fn click(snapshot: &Snapshot, preferred: Option<&NodeName>, number: u8) -> Optio
         Some(found) if is_preferred(found.0) => found,
         _ => by_name.or(by_position)?,
     };
-    if program.run != RunState::Running {
+    if program.run != RunState::Running || snapshot.successor(&program.name).is_some() {
         return None;
     }
     Some(Command::Toggle { program: program.name.clone(), sensor: (*sensor).clone() })

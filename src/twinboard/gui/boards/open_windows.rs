@@ -98,8 +98,8 @@ impl Windows {
 
 fn is_running(snapshot: &Snapshot, name: &NodeName) -> bool {
     snapshot
-        .program(name)
-        .is_some_and(|(board, program)| board.power && program.run == RunState::Running)
+        .node(name)
+        .is_some_and(|(board, node)| board.power && *snapshot.own_run(node) == RunState::Running)
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use egui::text::LayoutJob;
 use egui::{Align2, Label, Ui, Vec2, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command, HostName, NodeName};
+use twinboard_execution::verdict::Client;
 use twinboard_execution::world::snapshot::{HostView, ProgramView, RunState};
 use twinboard_messaging::program::{ConnectionState, IgnoredMessage, SensorState};
 use twinboard_messaging::text::counted;
@@ -89,7 +90,12 @@ impl<'a> ProgramWindow<'a> {
 
     /// Whether the program reacts to clicks.
     pub(crate) fn runs(&self) -> bool {
-        self.power && self.program.run == RunState::Running
+        self.power && self.program.run == RunState::Running && self.successor().is_none()
+    }
+
+    /// The client that has taken the program's place.
+    pub(super) fn successor(&self) -> Option<&Client> {
+        Some(&self.cx.successor(&self.program.name)?.client)
     }
 
     /// Why the program's broker does not run, if so. The program itself sees only that its cable closes the connection.
@@ -109,6 +115,7 @@ impl<'a> ProgramWindow<'a> {
         let mine = self.program;
         let theirs = other.program;
         (self.power, &mine.run, &mine.state) == (other.power, &theirs.run, &theirs.state)
+            && self.successor().is_some() == other.successor().is_some()
             && self.cx.takeovers(mine).is_some() == other.cx.takeovers(theirs).is_some()
             && (self.runs() || Queue::of(self.cx, mine) == Queue::of(other.cx, theirs))
     }

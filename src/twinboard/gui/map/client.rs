@@ -93,6 +93,26 @@ impl NodeCard {
         self.mark_mistakes(snapshot, |client| client.belongs_to(&program.name));
     }
 
+    /// Describes the client that has taken the place of a built-in program. The program's switches do
+    /// not apply to it.
+    pub(super) fn describe_successor(&mut self, snapshot: &Snapshot, client: &Client) {
+        self.icon = Icon::Wifi;
+        self.state = ("Taken over".to_owned(), Level::Good);
+        self.remarks = vec!["Taken over by your client".to_owned(), "Taken over".to_owned()];
+        self.can_stop = false;
+        self.has_switches = false;
+        self.lines.retain(|line| matches!(line, Line::Received(_)));
+        self.lines.push(Line::Session(vec![
+            format!(
+                "{} received, {} published",
+                counted(client.received, "message"),
+                client.published
+            ),
+            format!("{} received", client.received),
+        ]));
+        self.mark_mistakes(snapshot, |judged| judged.session == client.session);
+    }
+
     fn mark_mistakes(&mut self, snapshot: &Snapshot, is_of_card: impl Fn(&Client) -> bool) {
         let count = clients::mistakes(snapshot, is_of_card).count();
         if count > 0 && matches!(self.state.1, Level::Good | Level::Normal) {

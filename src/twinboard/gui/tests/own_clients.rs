@@ -7,16 +7,20 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Instant;
 
+use egui_kittest::kittest::NodeT;
 use tempfile::TempDir;
 use twinboard_configuration::system::System;
+use twinboard_execution::world::is_at_rest;
 use twinboard_execution::world::live::data::Data;
 use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::reading::truth;
 use twinboard_execution::world::running::RunningWorld;
 use twinboard_execution::world::snapshot::RunState;
 use twinboard_messaging::cable::CableState;
 
 use super::*;
 use crate::gui::texts::clients::OutsideClient;
+use crate::gui::texts::event_text::Level;
 
 /// It stands for this machine's address in a network, and is on the loopback.
 const NETWORK: [u8; 4] = [127, 0, 0, 2];
@@ -292,4 +296,52 @@ fn a_replacement_inherits_no_session_and_its_unread_click_is_named() {
     };
     lab.world().requests.send(click.into()).expect("it runs");
     lab.wait_until(|lab| lab.app.shows_part("has not read the click from its standard input"));
+}
+
+/// A client with the id of the card 2 monitor and a clean session, which subscribes to `sensors/card1` with QoS 0.
+fn connect_as_card_2(lab: &LiveLab) -> TcpStream {
+    let port = lab.snapshot.hosts[1].broker().expect("a broker").port;
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
+    stream.write_all(b"\x10\x19\0\x04MQTT\x04\x02\0\0\0\x0dcard2_monitor").expect("sent");
+    stream.write_all(b"\x82\x12\0\x01\0\x0dsensors/card1\0").expect("sent");
+    stream
+}
+
+#[test]
+fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
+    let mut lab = LiveLab::start(&dual_board());
+    lab.wait_until(|lab| lab.app.verdict_level() == Level::Good && is_at_rest(&lab.snapshot));
+    let card2 = NodeName::new("card2_monitor");
+    let stop = Command::Node { node: card2.clone(), action: Action::Stop };
+    lab.world().commands.send(stop).expect("it runs");
+    lab.wait_until(|lab| lab.snapshot.program(&card2).is_some_and(|(_, it)| !it.run.is_alive()));
+
+    let mut stream = connect_as_card_2(&lab);
+    lab.wait_until(|lab| {
+        lab.app.shows_part("Taken over")
+            && lab.app.painted().iter().any(|text| text.starts_with("1 message received"))
+    });
+    // It publishes all states, with sensor 5 as KO.
+    let states = r#"{"sensor_1":true,"sensor_2":true,"sensor_3":true,"sensor_4":true,"sensor_5":false,"sensor_6":true}"#;
+    let head = [0x31, u8::try_from(13 + states.len()).expect("a short packet"), 0, 11];
+    stream.write_all(&[&head[..], b"sensors/all", states.as_bytes()].concat()).expect("sent");
+    let shows_ko = |lab: &LiveLab| {
+        let (_, display) =
+            lab.snapshot.program(&NodeName::new("global_display")).expect("a display");
+        display.state.remote_sensors[4].state == Some(false) && is_at_rest(&lab.snapshot)
+    };
+    lab.wait_until(|lab| shows_ko(lab) && lab.app.verdict_level() == Level::Good);
+    assert!(!lab.app.shows_part("missed"), "{:?}", lab.app.names());
+    let window = TestApp::window(&lab.snapshot, "card2_monitor", egui::vec2(450.0, 280.0));
+    window.expect(&["Your client has taken its place."]);
+    lab.app.select("Card 2 monitor");
+    lab.app.expect(&["Taken over by your client"]);
+    let is_enabled = |name| !lab.app.find(name).expect("a button").accesskit_node().is_disabled();
+    assert!(is_enabled("Start Card 2 monitor") && !is_enabled("Freeze Card 2 monitor"));
+
+    // The display keeps the client's last state, which is not wrong.
+    drop(stream);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_none());
+    assert!(!truth::tiles(&lab.snapshot).iter().any(truth::Tile::is_wrong));
+    assert!(!lab.app.shows_part("Taken over by your client"));
 }

@@ -57,6 +57,12 @@ impl Ledger {
 
     /// Follows a CONNACK that accepts a client, which may be a known subscriber.
     pub(in crate::verdict::ledger) fn subscriber_connected(&mut self, number: u64) {
+        let dialer = self.protocol.tracker.connection(number).map(|it| it.ends.dialer.clone());
+        if let Some(Endpoint::Program(program)) = dialer
+            && let Some(id) = self.book.subscribers.find(&Identity::Program(program.clone()))
+        {
+            self.end_interests_of_successor(id, &program);
+        }
         let Some(connection) = self.protocol.tracker.connection(number) else { return };
         if connection.bridge.is_some() {
             return self.book.reaches.set_login(&connection.session, Login::of(connection));
@@ -223,7 +229,7 @@ impl Ledger {
         }
     }
 
-    fn add_interest(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
+    pub(super) fn add_interest(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
         self.book.suspended.remove(&id);
         self.book.subscribers.add_filter(id, filter, no_local);
         self.book.reaches.invalidate();
@@ -332,7 +338,11 @@ impl Ledger {
 
     /// Removes filters. What the subscriber has missed stays so, but it no longer waits for
     /// anything. Returns the oldest message that it had waited for.
-    fn remove_interests(&mut self, id: SubscriberId, filters: &[Filter]) -> Option<JourneyKey> {
+    pub(super) fn remove_interests(
+        &mut self,
+        id: SubscriberId,
+        filters: &[Filter],
+    ) -> Option<JourneyKey> {
         self.book.reaches.invalidate();
         self.wake_items(|_, waiting| waiting == id);
         let items = &self.book.items;

@@ -61,9 +61,9 @@ pub(super) struct NodeCard {
     /// What the card's button does. `None` if it has no button.
     pub action: Option<CardAction>,
     /// Whether it has a second button, *Stop*, while it runs.
-    can_stop: bool,
+    pub(super) can_stop: bool,
     /// Whether it has switches that the user may change.
-    has_switches: bool,
+    pub(super) has_switches: bool,
     /// How many messages are queued for a program that is not running.
     pub queued: usize,
     /// How many messages a subscriber has not got exactly once, and how: `(2, "missed")`.
@@ -141,11 +141,14 @@ impl NodeCard {
         let is_remote =
             matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
         if host.power && !is_remote {
-            card.action = Some(CardAction::Node(match node.run() {
+            card.action = Some(CardAction::Node(match sources.cx.own_run(node) {
                 RunState::Running => Action::Restart,
                 RunState::Frozen => Action::Thaw,
                 _ => Action::Start,
             }));
+        }
+        if let Some(successor) = sources.cx.successor(&id) {
+            card.describe_successor(sources.cx, &successor.client);
         }
         if card.state.1 == Level::Good
             && matches!(node, NodeView::Program(program) if program.state.is_at_limit())

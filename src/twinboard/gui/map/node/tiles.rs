@@ -65,7 +65,8 @@ impl NodeCard {
         tiles.last().map_or(room.top(), |(_, last)| last.bottom())
     }
 
-    /// A click is the same as in the program's own window. If the program does not run, it selects the program.
+    /// A click is the same as in the program's own window. If the program does not run, or a client has taken its
+    /// place, it selects the program.
     fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
         let ShownSensor { state: sensor, old_since, accuracy } = shown;
         let face = SensorFace {
@@ -81,7 +82,7 @@ impl NodeCard {
         if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
             return;
         }
-        if self.runs {
+        if self.runs && canvas.cx.successor(&self.id).is_none() {
             canvas
                 .outbox
                 .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });

@@ -120,6 +120,21 @@ pub(super) fn show_program(
     }
 }
 
+/// The session of a client that has taken the place of a built-in program.
+pub(super) fn show_successor(ui: &mut Ui, snapshot: &Snapshot, client: &Client) {
+    controls::status(ui, Level::Good, "Taken over by your client");
+    controls::remark(
+        ui,
+        "The built-in program is stopped, and the Lab shows what your client publishes and receives. \
+         Change its sensors in the client itself. End it before you click Start, because both use \
+         the same client id.",
+    );
+    for mistake in clients::mistakes(snapshot, |seen| seen.session == client.session) {
+        show_mistake(ui, snapshot, mistake);
+    }
+    session(ui, client);
+}
+
 /// Shows what the client's CONNECT said, and its subscriptions.
 fn session(ui: &mut Ui, client: &Client) {
     let connect = &client.connect;

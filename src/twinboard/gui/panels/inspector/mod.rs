@@ -176,7 +176,7 @@ fn node(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox:
     let id = node.name();
     let name = cx.name_of(node.name().as_str());
     if cx.system.remote_address(id.as_str()).is_none()
-        && let Some(action) = controls::actions(ui, name, node.run(), host.power, true)
+        && let Some(action) = controls::actions(ui, name, cx.own_run(node), host.power, true)
     {
         outbox.send(Command::Node { node: id.clone(), action });
         if matches!(action, Action::Start | Action::Restart) {
@@ -190,9 +190,10 @@ fn node(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox:
             client::network(ui, cx, host, outbox);
             standby::show(ui, cx, host);
         }
-        NodeView::Program(program) if program.setup.is_built_in() => {
-            show_built_in(ui, cx, host, program);
-        }
+        NodeView::Program(program) if program.setup.is_built_in() => match cx.successor(id) {
+            Some(successor) => client::show_successor(ui, cx, &successor.client),
+            None => show_built_in(ui, cx, host, program),
+        },
         NodeView::Program(program) => client::show_program(ui, cx, host, program),
         NodeView::Balancer(view) => balancer::show(ui, cx, host, view),
     }
@@ -204,11 +205,13 @@ fn node_sections(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView
         if let Some(command) = cx.lab.command(&program.name) {
             client::output(ui, command);
         }
-        if program.setup.has_window_content() && host.power && program.run == RunState::Running {
+        let window = ProgramWindow::new(cx, host, program);
+        if program.setup.has_window_content() && window.runs() {
             ui.separator();
-            content(ui, &ProgramWindow::new(cx, host, program), outbox);
+            content(ui, &window, outbox);
         }
-        if let Some(seen) = cx.lab.client_of(&program.name) {
+        let successor = cx.successor(&program.name).map(|successor| &successor.client);
+        if let Some(seen) = successor.or(cx.lab.client_of(&program.name)) {
             client::messages(ui, &cx.clock, seen);
         }
     }

@@ -43,6 +43,7 @@ struct Condition {
     is_spare: bool,
     /// How the part looks while it does not run. `None` while it runs.
     down: Option<(SpanKind, &'static str)>,
+    has_successor: bool,
     cables: CableFaults,
     /// How the worst fault of its cable looks.
     fault: Option<(SpanKind, String)>,
@@ -83,6 +84,7 @@ impl Condition {
         match (&change.what, change.command()) {
             (ChangeKind::Connected(_), _) => self.is_connected = Some(true),
             (ChangeKind::Disconnected, _) => self.is_connected = Some(false),
+            (ChangeKind::Successor { has_come }, _) => self.has_successor = *has_come,
             _ if change.broker_failure().is_some() => {
                 self.down = Some((SpanKind::Down, "failed"));
             }
@@ -112,6 +114,7 @@ impl Condition {
     /// The kind and the words of the span for the present state.
     fn look(&self) -> (SpanKind, &str) {
         match (self.down, &self.fault, self.is_connected) {
+            _ if self.has_successor => (SpanKind::Connected, "taken over by your client"),
             (Some(look), ..) => look,
             // A part that makes no connection, such as a broker, is not affected by the faults of
             // the cable with its name: that is the cable of its outside clients.

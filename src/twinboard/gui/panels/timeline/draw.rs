@@ -239,7 +239,10 @@ impl<'a> Canvas<'a> {
                 .map_or(self.palette.text, |action| event_text::colour(self.palette, action.level)),
             ChangeKind::Problem(_) if role_report(change).is_some() => self.palette.text,
             ChangeKind::Problem(_) => self.palette.bad,
-            ChangeKind::Value(..) | ChangeKind::Connected(_) | ChangeKind::Disconnected => return,
+            ChangeKind::Value(..)
+            | ChangeKind::Connected(_)
+            | ChangeKind::Disconnected
+            | ChangeKind::Successor { .. } => return,
         };
         let x = self.axis.x(change.at);
         let top = self.bar.min - 3.0;

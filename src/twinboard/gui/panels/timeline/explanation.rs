@@ -160,7 +160,9 @@ pub(super) fn title(snapshot: &Snapshot, lane: &str, change: &Change) -> String 
             format!("{lane} becomes {}", sensor.words())
         }
         ChangeKind::Problem(problem) => format!("{lane}: {}", problem_text(snapshot, problem)),
-        ChangeKind::Connected(_) | ChangeKind::Disconnected => lane.to_owned(),
+        ChangeKind::Connected(_) | ChangeKind::Disconnected | ChangeKind::Successor { .. } => {
+            lane.to_owned()
+        }
     }
 }
 

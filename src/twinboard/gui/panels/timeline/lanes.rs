@@ -266,13 +266,14 @@ impl<'a> Source<'a> {
 /// What a program has shown of a sensor while it ran, or what a device has published.
 fn states(snapshot: &Snapshot, owner: Owner<'_>, sensor: &SensorName, now: Duration) -> Vec<Span> {
     let is_end = |change: &&Change| {
-        matches!(
-            change.command(),
-            Some(
-                Event::Power { on: false, .. }
-                    | Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. }
+        matches!(change.what, ChangeKind::Successor { has_come: false })
+            || matches!(
+                change.command(),
+                Some(
+                    Event::Power { on: false, .. }
+                        | Event::Node { action: Action::Stop | Action::Kill | Action::Restart, .. }
+                )
             )
-        )
     };
     let commands = owner.program().map(|program| {
         let board = snapshot.program(&program.name).map(|(host, _)| &host.name);

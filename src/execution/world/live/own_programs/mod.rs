@@ -4,6 +4,8 @@
 //! The port of such a program's cable is closed while its broker is down, so that the program is
 //! refused as it would be without the lab.
 
+pub(super) mod successors;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,7 +89,13 @@ impl World {
             Event::ConnectionEnded { connection, .. } => connection,
             _ => return,
         };
-        let Endpoint::Program(program) = &connection.dialer else { return };
+        let program = match &connection.dialer {
+            Endpoint::Program(program) => program,
+            Endpoint::Client(_) | Endpoint::Outside(_) => {
+                return self.observe_outside_client(entry);
+            }
+            Endpoint::Board(_) | Endpoint::Balancer(_) => return,
+        };
         let Some(index) = self.commands.get(program).copied() else { return };
         let LiveNode::Command(command) = self.node_mut(index) else { return };
         for event in command.observe(entry.at, &entry.event) {

@@ -1,0 +1,21 @@
+//! Tells which built-in programs have a [`Successor`].
+
+use twinboard_configuration::system::NodeName;
+
+use crate::world::lab_view::Successor;
+use crate::world::snapshot::{NodeView, RunState, Snapshot};
+
+impl Snapshot {
+    /// The client that has taken the place of this program.
+    #[doc(hidden)]
+    pub fn successor(&self, program: &NodeName) -> Option<&Successor> {
+        self.lab.successors.get(program)
+    }
+
+    /// The state on which commands to a node act. A successor does not count, because the lab cannot
+    /// stop it or click in it.
+    #[doc(hidden)]
+    pub fn own_run<'a>(&'a self, node: &'a NodeView) -> &'a RunState {
+        self.successor(node.name()).map_or(node.run(), |successor| &successor.built_in)
+    }
+}
