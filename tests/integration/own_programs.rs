@@ -146,6 +146,44 @@ fn a_script_about_a_program_that_is_left_out_is_not_simulated() {
     assert!(!text.contains("FAILED"), "{text}");
 }
 
+/// Runs the exercise's script with its solution, and these steps after it.
+#[track_caller]
+fn check_solution(engine: &str, more_steps: &str) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let exercise = folder.path().join("exercise");
+    assert_eq!(output(twinboard("new", &exercise, &["--like", "own-program"])).0, Some(0));
+    std::fs::copy(exercise.join("solution.py"), exercise.join("card1.py")).expect("a copy");
+    let scenario = std::fs::read_to_string(exercise.join("scenario.toml")).expect("a scenario");
+    std::fs::write(exercise.join("scenario.toml"), scenario + more_steps).expect("a file");
+    let (status, text) =
+        output(twinboard("run", &exercise, &["--allow-commands", "--engine", engine]));
+    assert_eq!(status, Some(0), "{engine}: {text}");
+}
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn the_solution_of_the_exercise_keeps_its_state_on_both_engines() {
+    check_solution("native", "");
+    check_solution("rumqttd", "");
+}
+
+#[test]
+#[ignore = "needs paho-mqtt"]
+fn the_solution_of_the_exercise_starts_after_a_bad_retained_payload() {
+    let steps = ["{", "[1]", "{}"].map(|payload| {
+        format!(
+            "[[step]]\nkill = {{ program = 'card1_monitor' }}\n\
+             [[step]]\nconsole = \"mosquitto_pub -h board1 -t sensors/card1 -q 1 -r -m '{payload}'\"\n\
+             [[step]]\nwait_until = {{ quiet = true }}\n\
+             [[step]]\nstart = {{ program = 'card1_monitor' }}\n\
+             [[step]]\nwait_until = {{ shows = {{ program = 'global_display', sensor = 2, as = 'ok' }} }}\n\
+             [[step]]\nset = {{ program = 'card1_monitor', sensor = 2, ok = false }}\n\
+             [[step]]\nwait_until = {{ shows = {{ program = 'global_display', sensor = 2, as = 'ko' }} }}\n"
+        )
+    });
+    check_solution("native", &steps.concat());
+}
+
 #[test]
 fn nothing_is_executed_without_consent() {
     let folder = scenario("touch executed", free_port());

@@ -354,11 +354,3 @@ fn a_crash_before_the_first_connection_comes_first_and_blames_the_port_only_if_i
         assert_eq!(text.contains("`--port`"), is_about_port, "{text}");
     }
 }
-
-#[test]
-#[ignore = "needs paho-mqtt"]
-fn the_solution_of_the_exercise_survives_bad_payloads() {
-    let solution = concat!(env!("CARGO_MANIFEST_DIR"), "/broker-configs/own-program/solution.py");
-    let (status, grades, text) = finish(start("--only payloads", &["python3", solution]));
-    assert_eq!((status, &*grades), (Some(0), "ok"), "{text}");
-}
