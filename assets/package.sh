@@ -79,10 +79,10 @@ check_tools() {
 # Copies the README, the manual with its examples, and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} \
+    tar -cf - --exclude=target README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} src/examples \
         src/messaging/broker/access/services tests/fixtures/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
-    # A package has no source code, so the links to it become plain text.
+    # A package has none of Twinboard's own source code, so the links to it become plain text.
     local page
     for page in assets/manual/{architecture,contributing}.md; do
         sed -E 's#\[([^]]*)\]\(\.\./\.\./(src|tests)/[^)]*\)#\1#g' "$page" >"$1/$page"

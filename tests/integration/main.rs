@@ -22,6 +22,7 @@ mod daemon;
 mod documents;
 mod dual_board;
 mod engines;
+mod examples;
 mod false_alarms;
 mod faults;
 mod first_start;

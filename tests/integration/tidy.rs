@@ -48,6 +48,8 @@ const MAP: &[(&str, &[&str])] = &[
     ("random", &[]),
     ("os", &[]),
     ("text", &[]),
+    // It is a crate of its own, and uses nothing of Twinboard.
+    ("examples", &[]),
 ];
 
 /// The modules that all others of their crate may import.
@@ -481,7 +483,8 @@ fn commands_print_through_one_file() {
     // The terminal interface prints one line, which is Base64.
     let allowed = ["cli/process/output.rs", "tui/mod.rs"].map(Path::new);
     check("Print with cli/process/output.rs, which escapes users' text.", |source, report| {
-        if source.is_tests() || allowed.contains(&source.path.as_path()) {
+        let is_example = source.module() == "examples";
+        if source.is_tests() || is_example || allowed.contains(&source.path.as_path()) {
             return;
         }
         for (line, code) in source.code().filter(|(_, code)| !code.contains("is_terminal")) {
