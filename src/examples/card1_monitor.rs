@@ -15,6 +15,7 @@ fn main() {
 fn card1(board: &Board) -> Outcome {
     let mut options = mqtt::options("card1_monitor", 1883)?;
     let mut states = States::unknown(OWN_SENSORS);
+    board.show(&states);
 
     // 1. Restore, before anything is published. While the bridge is cut, `sensors/all` lacks the
     // last clicks, so `sensors/card1` is read after it, and wins.

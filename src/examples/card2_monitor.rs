@@ -17,6 +17,7 @@ fn main() {
 fn card2(board: &Board) -> Outcome {
     let mut options = mqtt::options("card2_monitor", 1884)?;
     let mut states = States::unknown(ALL_SENSORS);
+    board.show(&states);
 
     // 1. Restore, before anything is published. The retained `sensors/all` is this program's own
     // last message. At the very first start there is none, and its sensors begin as OK.

@@ -12,6 +12,7 @@ fn main() {
 fn display(board: &Board) -> Outcome {
     let mut options = mqtt::options("global_display", 1884)?;
     let mut states = States::unknown(ALL_SENSORS);
+    board.show(&states);
 
     // 1. Restore from the retained `sensors/all`.
     if let Some(all) = mqtt::read_retained(&options, "sensors/all", board)? {
