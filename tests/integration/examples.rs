@@ -16,6 +16,9 @@ use twinboard::mqtt::QoS;
 use twinboard::system::{self, Action, CableName, NodeName};
 use twinboard::verdict::account::Outcome;
 use twinboard::world::Snapshot;
+use twinboard_execution::run::story::{Fate, Subject};
+use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::reading::truth;
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
@@ -51,7 +54,7 @@ struct Example {
 }
 
 impl Example {
-    fn start(name: &str, port: impl ToString) -> Self {
+    fn start(name: &str, port: impl std::fmt::Display) -> Self {
         fn forward(from: impl std::io::Read + Send + 'static, to: Sender<String>) {
             let lines = BufReader::new(from).lines().map_while(Result::ok);
             std::thread::spawn(move || lines.map(|line| to.send(line)).all(|sent| sent.is_ok()));
@@ -237,6 +240,18 @@ fn assert_green(world: &mut World) {
     assert!(breaches.is_empty(), "{breaches:?}");
 }
 
+/// Asserts that the Lab has followed the clicks on the sensors 2 and 5 to the display.
+#[track_caller]
+fn assert_last_clicks_are_delivered(snapshot: &Snapshot) {
+    let tiles = truth::tiles(snapshot);
+    for (owner, number) in [(CARD1, 2), (CARD2, 5)] {
+        let name = sensor(snapshot, owner, number).name.clone();
+        let subject = Subject::Sensor(NodeName::new(owner), name);
+        let fate = Fate::of(&snapshot.follower(), &tiles, &subject).expect("a click");
+        assert!(fate.journey.is_some() && fate.state == Some(HopState::Delivered), "{fate:?}");
+    }
+}
+
 #[test]
 fn each_takes_the_place_of_its_built_in_program_and_gives_it_back() {
     for (engine, name) in ENGINES.into_iter().flat_map(|engine| ALL.map(|name| (engine, name))) {
@@ -258,10 +273,12 @@ fn each_takes_the_place_of_its_built_in_program_and_gives_it_back() {
             world.wait_until_shows(DISPLAY, number, false);
         }
         assert_green(&mut world);
+        assert_last_clicks_are_delivered(world.snapshot());
         assert!(received(world.snapshot(), name) >= before + 2, "{engine}, {name}");
 
         drop(example);
         world.wait_until("it has left", |now| now.successor(&NodeName::new(name)).is_none());
+        assert_last_clicks_are_delivered(world.snapshot());
         act(&mut world, name, Action::Start);
         assert_green(&mut world);
         let shown = (1..=6).map(|number| sensor(world.snapshot(), DISPLAY, number).words());

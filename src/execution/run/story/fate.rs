@@ -251,7 +251,7 @@ fn last_delivery(follower: &Follower<'_>, tile: &Tile<'_>, change: &Change) -> O
     let deliveries = entries.take_while(|entry| entry.at <= at + REORDERED_TIME).filter(|entry| {
         let Event::Packet(packet) = &entry.event else { return false };
         packet.message().is_some()
-            && *packet.receiver() == receiver
+            && follower.snapshot.lab.journeys.receiver_of(packet) == receiver
             && packet.topic() == tile.shown.topic.as_ref()
     });
     follower.journey_with(deliveries.last()?)

@@ -78,18 +78,7 @@ impl Ledger {
                 self.follow_persistence(&system);
                 self.system = Arc::new(system);
             }
-            Fact::Broker { board, change } => match change {
-                StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
-                StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
-                StateChange::Stopped => {
-                    self.withdraw_inferred_wills(&board);
-                    self.broker_stopped(&board);
-                }
-                StateChange::SessionEnded(client) => {
-                    let broker = self.broker_of(&Endpoint::Board(board));
-                    self.end_session(&SessionKey { broker, client }, false);
-                }
-            },
+            Fact::Broker { board, change } => self.record_state_change(board, change, entry),
             Fact::Unreleased { board, client, packet_id, digest } => {
                 let from = SessionKey { broker: Endpoint::Board(board), client };
                 self.resends.set_digest(from, packet_id, Digest(digest));
@@ -115,6 +104,7 @@ impl Ledger {
             }
             Fact::Successor { program, connection } => {
                 if let Some(connection) = connection {
+                    self.journeys.note_successor(connection, program.clone());
                     self.successor_connected(&program, connection);
                 }
             }
@@ -164,6 +154,21 @@ impl Ledger {
             | Fact::BrokerNotStarted { .. }
             | Fact::EditWaitExpired { .. }
             | Fact::Click { .. } => {}
+        }
+    }
+
+    fn record_state_change(&mut self, board: HostName, change: StateChange, entry: &Arc<Entry>) {
+        match change {
+            StateChange::Restored(inventory) => self.broker_started(&board, &inventory, entry),
+            StateChange::Copied(inventory) => self.state_copied(&board, &inventory, entry),
+            StateChange::Stopped => {
+                self.withdraw_inferred_wills(&board);
+                self.broker_stopped(&board);
+            }
+            StateChange::SessionEnded(client) => {
+                let broker = self.broker_of(&Endpoint::Board(board));
+                self.end_session(&SessionKey { broker, client }, false);
+            }
         }
     }
 

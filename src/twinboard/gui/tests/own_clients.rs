@@ -298,11 +298,13 @@ fn a_replacement_inherits_no_session_and_its_unread_click_is_named() {
     lab.wait_until(|lab| lab.app.shows_part("has not read the click from its standard input"));
 }
 
-/// A client with the id of the card 2 monitor and a clean session, which subscribes to `sensors/card1` with QoS 0.
-fn connect_as_card_2(lab: &LiveLab) -> TcpStream {
+/// A client with the id of the card 2 monitor that subscribes to `sensors/card1` with QoS 0.
+fn connect_as_card_2(lab: &LiveLab, is_clean: bool) -> TcpStream {
     let port = lab.snapshot.hosts[1].broker().expect("a broker").port;
     let mut stream = TcpStream::connect(("127.0.0.1", port)).expect("it listens");
-    stream.write_all(b"\x10\x19\0\x04MQTT\x04\x02\0\0\0\x0dcard2_monitor").expect("sent");
+    let flags = [u8::from(is_clean) << 1];
+    let connect = [&b"\x10\x19\0\x04MQTT\x04"[..], &flags, b"\0\0\0\x0dcard2_monitor"];
+    stream.write_all(&connect.concat()).expect("sent");
     stream.write_all(b"\x82\x12\0\x01\0\x0dsensors/card1\0").expect("sent");
     stream
 }
@@ -316,7 +318,7 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     lab.world().commands.send(stop).expect("it runs");
     lab.wait_until(|lab| lab.snapshot.program(&card2).is_some_and(|(_, it)| !it.run.is_alive()));
 
-    let mut stream = connect_as_card_2(&lab);
+    let mut stream = connect_as_card_2(&lab, true);
     lab.wait_until(|lab| {
         lab.app.shows_part("Taken over")
             && lab.app.painted().iter().any(|text| text.starts_with("1 message received"))
@@ -344,4 +346,11 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     lab.wait_until(|lab| lab.snapshot.successor(&card2).is_none());
     assert!(!truth::tiles(&lab.snapshot).iter().any(truth::Tile::is_wrong));
     assert!(!lab.app.shows_part("Taken over by your client"));
+
+    // A persistent session that a client leaves behind is the program's, and gets no card of its own.
+    let stream = connect_as_card_2(&lab, false);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
+    drop(stream);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_none());
+    assert!(OutsideClient::all(&lab.snapshot, &lab.snapshot.hosts[1]).is_empty());
 }

@@ -12,7 +12,7 @@ use twinboard_execution::verdict::ledger::SessionKey;
 use twinboard_execution::verdict::{Client, Diagnosis};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::request::LiveRequest;
-use twinboard_execution::world::snapshot::{HostView, SessionView};
+use twinboard_execution::world::snapshot::{HostView, ProgramView, SessionView};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter};
 use twinboard_messaging::text::{counted, visible};
@@ -33,11 +33,11 @@ pub(crate) struct OutsideClient<'a> {
 
 impl<'a> OutsideClient<'a> {
     /// The outside clients of a board, in the order in which they came. A client that has left
-    /// counts only if it still has a session, or has made a mistake.
+    /// counts only if it still has a session of its own, or has made a mistake.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let mut all = Self::including_gone(snapshot, host);
         all.retain(|client| {
-            !client.is_gone()
+            !(client.is_gone() || client.has_left_a_programs_place(snapshot))
                 || snapshot.lab.mistakes.iter().any(|mistake| mistake.session == client.session)
         });
         all
@@ -106,6 +106,15 @@ impl<'a> OutsideClient<'a> {
             && self.seen.is_some_and(|client| {
                 client.connection.is_none() && !client.connect.keeps_session()
             })
+    }
+
+    /// Whether it had the client id of a program, and has left. The session is then that program's again.
+    fn has_left_a_programs_place(&self, snapshot: &Snapshot) -> bool {
+        let has_its_id = |(_, program): (_, &ProgramView)| {
+            program.setup.facts.session.client_id == self.session.client
+                && snapshot.broker_of(program) == self.session.broker.as_board()
+        };
+        !self.is_cut && !self.is_connected() && snapshot.programs().any(has_its_id)
     }
 
     pub(crate) fn name(&self) -> String {

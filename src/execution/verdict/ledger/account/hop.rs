@@ -160,10 +160,7 @@ impl<'a> Hop<'a> {
         let (Some(subscriber), Some(packet)) = (self.to.subscriber, delivery.last_publish()) else {
             return false;
         };
-        if self.ledger.book.successor_connections.contains(&packet.connection.number) {
-            return false;
-        }
-        match (&subscriber.account.name, packet.receiver()) {
+        match (&subscriber.account.name, &self.ledger.journeys.log().receiver_of(packet)) {
             (SubscriberName::Program(own), Endpoint::Program(receiver)) => own != receiver,
             (SubscriberName::Program(_), _) | (_, Endpoint::Program(_)) => true,
             _ => false,

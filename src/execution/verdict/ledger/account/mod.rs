@@ -73,8 +73,6 @@ pub(super) struct Book {
     published: u64,
     /// When a command has last ended each program and each broker.
     node_ends: BTreeMap<NodeName, Duration>,
-    /// The connections of the clients that have taken the place of a built-in program.
-    successor_connections: BTreeSet<u64>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
     /// Whether no items are opened, because nobody will read the account.

@@ -8,9 +8,6 @@ use super::subscribers::Identity;
 use crate::verdict::account::{SubscriberId, SubscriberName};
 use crate::verdict::ledger::{Ledger, SessionKey};
 
-/// The number of successors' connections that are remembered.
-const MAX_CONNECTIONS: usize = 1000;
-
 impl Ledger {
     /// From now on, this connection receives the messages of `program`.
     pub(in crate::verdict::ledger) fn successor_connected(
@@ -21,10 +18,6 @@ impl Ledger {
         let Some(connection) = self.protocol.tracker.connection(number).cloned() else { return };
         let identity = Identity::Program(program.clone());
         let Some(id) = self.book.subscribers.find(&identity) else { return };
-        if self.book.successor_connections.len() == MAX_CONNECTIONS {
-            self.book.successor_connections.pop_first();
-        }
-        self.book.successor_connections.insert(number);
 
         // While both ran, or before its CONNACK, the client may have subscribed under its own name.
         let as_client = Identity::Session(SessionKey::clone(&connection.session));

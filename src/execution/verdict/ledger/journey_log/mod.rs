@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 pub(super) use self::recorder::Recorder;
 
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::cable::Direction;
@@ -29,6 +30,9 @@ use crate::verdict::shared_map::SharedMap;
 /// The limit for each table of things that may never be looked up.
 const MAX_WAITING: usize = 1_000;
 
+/// The number of successors' connections that are remembered.
+const MAX_SUCCESSORS: usize = 1000;
+
 /// The recorded data of all journeys. Each snapshot has a cheap copy of it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct JourneyLog {
@@ -43,6 +47,8 @@ pub(super) struct JourneyLog {
     pub will_topics: Arc<BTreeSet<Topic>>,
     /// By the number of the entry: each PUBLISH that has reached a balancer, but not its client.
     pub at_balancer: SharedMap<()>,
+    /// By the number of the connection: the built-in program whose place its client has taken.
+    successors: Arc<BTreeMap<u64, NodeName>>,
 }
 
 /// What later entries may have to be matched with. Snapshots do not need it.
@@ -167,6 +173,26 @@ pub(super) struct SentCopy {
 }
 
 impl JourneyLog {
+    /// Who has sent a packet. A successor stands for the program whose place it has taken.
+    pub(super) fn sender_of(&self, packet: &PacketEvent) -> Endpoint {
+        match self.successors.get(&packet.connection.number) {
+            Some(program) if packet.direction == Direction::Out => {
+                Endpoint::Program(program.clone())
+            }
+            _ => packet.sender().clone(),
+        }
+    }
+
+    /// To whom a packet goes, with a successor as in [`Self::sender_of`].
+    pub(super) fn receiver_of(&self, packet: &PacketEvent) -> Endpoint {
+        match self.successors.get(&packet.connection.number) {
+            Some(program) if packet.direction == Direction::In => {
+                Endpoint::Program(program.clone())
+            }
+            _ => packet.receiver().clone(),
+        }
+    }
+
     pub(super) fn key_of(&self, entry: &Entry) -> Option<JourneyKey> {
         Some(self.tags.get(entry.number)?.journey)
     }
@@ -213,6 +239,15 @@ pub(super) struct RecordedJourneys {
 impl RecordedJourneys {
     pub(super) fn log(&self) -> &JourneyLog {
         &self.log
+    }
+
+    /// From now on, the messages of this connection count as those of `program`.
+    pub(super) fn note_successor(&mut self, connection: u64, program: NodeName) {
+        let successors = Arc::make_mut(&mut self.log.successors);
+        if successors.len() == MAX_SUCCESSORS {
+            successors.pop_first();
+        }
+        successors.insert(connection, program);
     }
 
     /// Notes that the trace has facts, which say what balancers forward.

@@ -232,8 +232,8 @@ impl JourneyBuilder<'_> {
                 id: first
                     .and_then(|event| event.connection.client.clone())
                     .unwrap_or_else(|| session.client.clone()),
-                program: match first.map(PacketEvent::receiver) {
-                    Some(Endpoint::Program(name)) => Some(name.clone()),
+                program: match first.map(|event| self.journeys.receiver_of(event)) {
+                    Some(Endpoint::Program(name)) => Some(name),
                     _ => None,
                 },
             },

@@ -98,6 +98,11 @@ impl JourneyLog {
 }
 
 impl Journeys {
+    /// To whom a packet goes. A successor stands for the program whose place it has taken.
+    pub(crate) fn receiver_of(&self, packet: &PacketEvent) -> Endpoint {
+        self.log.receiver_of(packet)
+    }
+
     pub(super) fn of(ledger: &Ledger) -> Self {
         Self {
             messages: ledger.messages.shared(),

@@ -107,7 +107,7 @@ impl<'a> Recorder<'a> {
         let of_message = self.log.of_message.get(key.0).copied();
         let journey = match of_message.or(of_entry).or_else(|| self.take_unsent(from, packet)) {
             Some(journey) if self.log.has_record(journey) => journey,
-            _ => self.begin_journey(entry, origin_of(entry), packet.topic),
+            _ => self.begin_journey(entry, origin_of(entry, self.log), packet.topic),
         };
         if of_entry != Some(journey) {
             self.log.tag(entry, journey, 0);
@@ -216,7 +216,11 @@ impl<'a> Recorder<'a> {
     fn remember_unsent(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) -> JourneyKey {
         let journey = match self.take_unsent(from, packet) {
             Some(journey) => journey,
-            None => self.begin_loose_journey(packet.entry, origin_of(packet.entry), packet.topic),
+            None => self.begin_loose_journey(
+                packet.entry,
+                origin_of(packet.entry, self.log),
+                packet.topic,
+            ),
         };
         if self.pending.unsent.len() >= MAX_WAITING {
             self.pending.unsent.clear();
@@ -411,10 +415,10 @@ impl<'a> Recorder<'a> {
     }
 }
 
-fn origin_of(entry: &Entry) -> Origin {
+fn origin_of(entry: &Entry, log: &JourneyLog) -> Origin {
     match &entry.event {
         Event::Packet(packet) if packet.sender().as_board().is_none() => {
-            Origin::Client(packet.sender().clone())
+            Origin::Client(log.sender_of(packet))
         }
         _ => Origin::Broker,
     }
