@@ -271,3 +271,32 @@ fn a_slip_on_the_command_line_is_named() {
         assert_eq!(output.status.code(), Some(status), "{arguments:?}");
     }
 }
+
+/// The manual writes a board's name in `of` and `from`, and the presets its title in lower case.
+#[test]
+fn a_preset_understands_each_spelling_of_a_board() {
+    use crate::common::answer::{answer_in, with_script};
+    let listed = |of: [&str; 2]| {
+        let sensor =
+            |n: usize| format!("{{ name = {n}, key = 'sensor_{n}', of = '{}' }}", of[n / 4]);
+        format!("sensors = [{}]", (1..=6).map(sensor).collect::<Vec<_>>().join(", "))
+    };
+    let topics = "topics = [{ topic = 'sensors/card1', from = 'board1' }, \
+                  { topic = 'sensors/all', from = 'Board 2' }]";
+    let toggle = "toggle = { program = 'card1_monitor', sensor = 2 }";
+    let shows = "wait_until = { shows = { program = 'global_display', sensor = 2, as = 'ko' } }";
+    for keys in [
+        listed(["board1", "board2"]),
+        listed(["Board 1", "Board 2"]),
+        listed(["board 1", "board2"]),
+        topics.to_owned(),
+    ] {
+        let folder = with_script("dual-board", &["wait_until = { agree = true }", toggle, shows]);
+        let file = folder.path().join("scenario.toml");
+        let text = std::fs::read_to_string(&file).expect("a scenario");
+        let kind = "kind = \"display\"\n";
+        std::fs::write(file, text.replace(kind, &format!("{kind}{keys}\n"))).expect("a file");
+        let (said, status) = answer_in(folder.path(), &["sim"]);
+        assert_eq!(status, Some(0), "{keys}: {said}");
+    }
+}

@@ -210,6 +210,12 @@ impl Sensor {
         self.of.is_none()
     }
 
+    /// Whether it belongs to this other board. A name and a title such as `board1` and "Board 1" mean the same.
+    fn is_of(&self, board: &str) -> bool {
+        let letters = |text: &str| text.replace([' ', '_', '-'], "").to_lowercase();
+        self.of.as_deref().is_some_and(|of| letters(of) == letters(board))
+    }
+
     /// Whether this is one of its values.
     fn has(&self, value: &Value) -> bool {
         match &self.values {

@@ -119,7 +119,8 @@ pub fn parse_with_failures(
         topic.is_plain
             || !topic.publish
                 && topic.topic.as_str() != super::preset::CARD1_TOPIC
-                && (topic.from.as_deref() == sensor.of.as_deref() || sensor.values.is_any())
+                && (topic.from.as_ref().map_or(sensor.is_own(), |board| sensor.is_of(board))
+                    || sensor.values.is_any())
     };
     let mut found = Found::new();
     for (place, value) in values_and_nulls(payload, topic, is_strict)? {

@@ -23,16 +23,17 @@ pub fn is_preset(kind: &str) -> bool {
 }
 
 /// The default keys of a kind. If a scenario has its own `sensors`, each default topic carries all of
-/// them that belong to the same boards as its usual ones.
+/// them that are like its usual ones: own sensors, those of other boards, or both.
 pub fn defaults(kind: &str, sensors: Option<&Value>) -> Table {
     let mut keys: Table = text_of(kind).unwrap_or_default().parse().expect("a preset is valid");
     let (Some(sensors), Some(usual)) = (sensors, keys.get("sensors").cloned()) else { return keys };
     let topics = keys.get_mut("topics").and_then(Value::as_array_mut).into_iter().flatten();
     for names in topics.filter_map(|topic| topic.get_mut("sensors")?.as_array_mut()) {
         let listed = tables(&usual).filter(|sensor| names.contains(&sensor["name"]));
-        let boards: Vec<_> = listed.map(|sensor| sensor.get("of")).collect();
+        let are_own: Vec<_> = listed.map(|sensor| !sensor.contains_key("of")).collect();
         *names = tables(sensors)
-            .filter(|sensor| boards.contains(&sensor.get("of")) && !sensor.contains_key("topic"))
+            .filter(|sensor| are_own.contains(&!sensor.contains_key("of")))
+            .filter(|sensor| !sensor.contains_key("topic"))
             .filter_map(|sensor| sensor.get("name").cloned())
             .collect();
     }

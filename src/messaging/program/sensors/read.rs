@@ -425,7 +425,7 @@ fn payload_keys(
         // Without a list, a topic has the sensors of the board that it is `from`. Otherwise it has
         // the own sensors, or all sensors if it is only read.
         let fits = |sensor: &Sensor| match &raw.from {
-            Some(from) => sensor.of.as_deref() == Some(&**from),
+            Some(from) => sensor.is_of(from),
             None => sensor.is_own() || !(raw.publish || raw.set),
         };
         let has_own_topic =
