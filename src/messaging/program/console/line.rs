@@ -38,7 +38,7 @@ pub struct Line {
 /// How the client of a line gets its client id.
 #[derive(Debug, Clone, PartialEq)]
 enum IdChoice {
-    /// Given with `-i`.
+    /// Given with `-i`. If it is empty, the broker chooses one.
     Exact(String),
     /// This prefix, followed by the number of the line.
     Numbered(String),
@@ -96,7 +96,7 @@ impl Line {
             Some("-1" | "∞") => Some(u32::MAX),
             other => number(other, "-x", 0..=u32::MAX)?,
         };
-        if flags.has("-c") && !flags.has("-i") {
+        if flags.has("-c") && flags.text("-i").is_none_or(str::is_empty) {
             return Err("A persistent session needs a client id: add -i ID to -c.".to_owned());
         }
         let level = level(flags, session_expiry_s.is_some() || flags.has("-D"))?;
@@ -106,7 +106,7 @@ impl Line {
             return Err("A password needs a user name: add -u USER.".to_owned());
         }
         let id = match (flags.text("-i"), flags.text("-I")) {
-            (Some(id), _) if !id.is_empty() => IdChoice::Exact(id.to_owned()),
+            (Some(id), _) => IdChoice::Exact(id.to_owned()),
             (_, Some(prefix)) => IdChoice::Numbered(prefix.to_owned()),
             (_, None) => IdChoice::Numbered(format!("{}_", flags.tool.name())),
         };

@@ -96,7 +96,8 @@ impl Generator<'_> {
     fn add_any(&mut self) {
         match self.random_below(32) {
             0..3 => self.add_program_message(),
-            3..9 => self.add_console_message(),
+            3..8 => self.add_console_message(),
+            8 => self.add_retained_message_in_absence(),
             9..11 => self.add_subscriber(),
             11..15 => self.add_cable_fault(),
             15..18 => self.add_node_fault(),
@@ -186,9 +187,24 @@ impl Generator<'_> {
             self.choose(&self.lab.topics)
         );
         let will = self.choose(["", "", &will]);
-        self.add(format!(
-            "console = 'mosquitto_pub {flags} -i p{number} -m m{number}{retain}{will}'"
-        ));
+        // Without `-i`, the real tool has no client id.
+        let id = if number.is_multiple_of(2) { format!("p{number}") } else { "\"\"".to_owned() };
+        self.add(format!("console = 'mosquitto_pub {flags} -i {id} -m m{number}{retain}{will}'"));
+    }
+
+    /// A program is away while a client publishes a retained message that it subscribes to.
+    fn add_retained_message_in_absence(&mut self) {
+        let (index, name, program) = self.choose(self.lab.system.programs());
+        let host = &self.lab.system.hosts[index.host];
+        let mut brokers = self.lab.system.brokers().map(|(_, host, _)| &host.name);
+        let Some((filter, _)) = program.setup.facts.subscribes.first() else { return };
+        if !brokers.any(|broker| *broker == host.name) || self.lab.login().is_some() {
+            return;
+        }
+        let topic = filter.as_str().replace(['#', '+'], "x");
+        let flags = format!("-h {} -t {topic} -q {}", host.name, self.choose([0, 0, 1, 2]));
+        self.add_fault("stop", "start", &format!("{{ program = '{name}' }}"));
+        self.add(format!("console = 'mosquitto_pub {flags} -i \"\" -m m{} -r'", self.steps.len()));
     }
 
     /// Adds a `mosquitto_sub`. With `-c -E`, it leaves a persistent session behind, which a later

@@ -241,10 +241,10 @@ impl<'a> Recorder<'a> {
     ) {
         let entry = packet.entry;
         let message = match number {
-            // A message that a simulated mosquitto has passed on at its PUBREL has no number here.
+            // A message has no number here if its publisher has no id, or if it was passed on at its PUBREL.
             Some(number) => self.messages.key_by_number(&to.broker, number).or_else(|| {
                 let like = self.messages.get(self.message_like(to, packet)?)?;
-                (like.number.is_none() && like.has_pubrel()).then_some(like.key)
+                like.number.is_none().then_some(like.key)
             }),
             None => self.message_like(to, packet),
         };
