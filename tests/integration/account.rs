@@ -470,3 +470,76 @@ fn a_will_on_rumqttd_is_missed_by_its_only_subscriber_while_that_is_away() {
     world.wait_until("the will is missed", |it| it.lab.account.count(Outcome::Missed) == 1);
     world.end();
 }
+
+/// Each client publishes a retained message and leaves, as `mosquitto_pub -r` does.
+#[test]
+fn the_retained_copy_from_a_publisher_without_an_id_is_not_missed() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board(), data.path());
+    world.wait_until_agreed();
+    let mut reader = Client::new("reader", true);
+    for (number, qos) in
+        [QoS::AtMostOnce, QoS::AtLeastOnce, QoS::ExactlyOnce].into_iter().enumerate()
+    {
+        let topic = format!("lamp/{number}");
+        reader.connect(address(&world, "board1")).expect("it connects");
+        reader.subscribe(&topic, QoS::AtLeastOnce).expect("granted");
+        reader.send(&Packet::Disconnect(Notice::default())).expect("sent");
+        reader.receive().expect_err("the broker closes the connection");
+
+        let mut writer = Client::new("", true);
+        writer.connect(address(&world, "board1")).expect("it connects");
+        writer.publish(&topic, "on", qos, true).expect("sent");
+        writer.finish().expect("acknowledged");
+        writer.ping().expect("the broker has read it");
+
+        reader.connect(address(&world, "board1")).expect("it connects");
+        reader.subscribe(&topic, QoS::AtLeastOnce).expect("granted");
+        reader.receive().expect("the retained copy");
+        world.wait_until("it counts as received", |it| {
+            let own = it.lab.account.of(|one| one.session.client.as_str() == "reader");
+            own.subscribers.iter().any(|one| one.once == number as u64 + 1)
+        });
+        drop(std::mem::replace(&mut reader, Client::new("reader", true)));
+    }
+    assert_eq!(world.snapshot().lab.account.count(Outcome::Missed), 0);
+    world.end();
+}
+
+/// Three messages are queued when the broker loses the session. Two more come before the subscriber returns.
+#[test]
+#[ignore = "needs mosquitto"]
+fn a_lost_session_of_mosquitto_held_only_what_was_queued_before_its_end() {
+    let publish = |count: u8| format!("publish = {{ program = 'counter', count = {count} }}");
+    let published = |count: u8| {
+        format!(
+            "wait_until = {{ counted = {{ program = 'tally2', received = {count} }} }}\nwithin = 60"
+        )
+    };
+    let restart = [
+        "kill = { broker = 'board1' }",
+        "start = { broker = 'board1' }",
+        "wait_until = { online = 'counter' }\nwithin = 60",
+    ];
+    for restarts in [1, 2] {
+        let mut steps = vec![
+            "wait_until = { counted = { program = 'tally1', received = 0 } }".to_owned(),
+            "wait_until = { counted = { program = 'tally2', received = 0 } }".to_owned(),
+            "wait_until = { connected = 'bridge_to_broker2' }".to_owned(),
+            "stop = { program = 'tally1' }".to_owned(),
+            publish(3),
+            published(3),
+        ];
+        for count in 1..=restarts {
+            steps.extend(restart.map(str::to_owned));
+            steps.extend([publish(2), published(3 + 2 * count)]);
+        }
+        steps.push("start = { program = 'tally1' }".to_owned());
+        steps.push("wait_until = { online = 'tally1' }\nwithin = 60".to_owned());
+        let folder = with_script("counting", &steps.iter().map(String::as_str).collect::<Vec<_>>());
+        replace(&folder, "board1.conf", "\npersistence true", "\npersistence false");
+        let run = ["run", "--ports", "auto", "--data", "data", "--engine", "mosquitto"];
+        let (said, _) = answer_in(folder.path(), &run);
+        assert_says(&said, &["session of `tally1`; 3 messages were queued for it"], &[]);
+    }
+}

@@ -11,6 +11,7 @@ use twinboard_configuration::system::NodeName;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::reasons::Refusal;
 use twinboard_messaging::mqtt::{Filter, Reason, Topic};
+use twinboard_messaging::text::counted;
 
 use super::ledger::Message;
 use super::tracker::SessionKey;
@@ -40,6 +41,8 @@ pub enum Cause {
     InMemory,
     /// A broker has discarded its queue for another node of its cluster.
     NodeRemoved,
+    /// A broker has discarded messages that were queued before the run.
+    StoredQueue,
     /// A standby has held messages of text clients, and has not taken over.
     LinesDropped,
     /// A rumqttd without a journal has ended.
@@ -307,6 +310,20 @@ impl Causes {
         });
     }
 
+    /// A broker has discarded this many messages that were queued for a session before the run.
+    pub(super) fn stored_queue_discarded(&mut self, session: &SessionKey, count: usize) {
+        let SessionKey { broker, client } = session;
+        if count > 0 {
+            self.add(Cause::StoredQueue, session, || {
+                format!(
+                    "`{broker}` discarded {} that it had queued for `{client}` before this start, \
+                     because that session has ended",
+                    counted(count, "message")
+                )
+            });
+        }
+    }
+
     /// A broker accepts no new messages, because it cannot save them.
     pub(super) fn store_fails(&mut self, broker: &Endpoint, why: &str) {
         self.store_failures.insert(broker.clone(), why.to_owned());
@@ -436,6 +453,7 @@ impl Cause {
                 | Self::DiskErased
                 | Self::InMemory
                 | Self::NodeRemoved
+                | Self::StoredQueue
                 | Self::WaitsForPartner
                 | Self::ClosedAgain
                 | Self::PacketLimit
@@ -572,6 +590,7 @@ impl Cause {
             | Self::Disconnected
             | Self::ClosedAgain
             | Self::NodeRemoved
+            | Self::StoredQueue
             | Self::Dropped(_)
             | Self::WaitsForPartner
             | Self::Unprocessed

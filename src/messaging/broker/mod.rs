@@ -79,7 +79,7 @@ use self::sessions::table::Sessions;
 use self::settings::differences::Difference;
 use self::storage::commit_buffer::CommitBuffer;
 use self::timers::{Timer, Timers};
-use crate::mqtt::{Packet, Reason};
+use crate::mqtt::{ClientId, Packet, Reason};
 use crate::random::Random;
 
 /// With this many outputs, packets that came together are handled later.
@@ -107,7 +107,7 @@ fn is_handled_in_order(packet: &Packet) -> bool {
 pub struct Broker {
     /// The sessions that the broker has ended without an event. `None`, so that nothing is
     /// collected, until the first call of `take_ended_sessions`.
-    ended_sessions: Option<Vec<crate::mqtt::ClientId>>,
+    ended_sessions: Option<Vec<ClientId>>,
     settings: Arc<Settings>,
     now: Duration,
     /// Outputs of the input that is being handled.
@@ -154,6 +154,8 @@ pub struct Broker {
     joining: Option<Joining>,
     /// Whether another machine has its whole state; `None` if it has no standby.
     pub has_standby: Option<bool>,
+    /// See [`inventory::Inventory::discarded`].
+    discarded_at_start: Vec<(ClientId, usize)>,
     counters: Counters,
     sys: Sys,
     random: Random,

@@ -21,7 +21,7 @@ use super::sessions::session::{Session, WILL_WAIT, Will};
 use super::settings::differences::Difference;
 use super::settings::{Autosave, Settings, StartType};
 use super::storage::commit_buffer::CommitBuffer;
-use super::storage::durable::{MessageId, Record, SessionKind, StoredDelivery, StoredState};
+use super::storage::durable::{MessageId, Record, SessionKind, Stage, StoredDelivery, StoredState};
 use super::storage::numbered::NumberedMessage;
 use super::timers::Timer;
 use crate::broker::reasons::Ending;
@@ -127,6 +127,11 @@ impl Broker {
             if (session.kind == SessionKind::Bridge) != bridge.is_some() {
                 // The settings have changed: the bridge was removed, or a new bridge has this
                 // client's id.
+                let queued = session.deliveries.values().filter(|delivery| {
+                    !matches!(delivery.stage, Stage::Released(_))
+                        && !stored.messages[&delivery.id].topic.is_dollar()
+                });
+                self.discarded_at_start.push((client.clone(), queued.count()));
                 self.end_session(key);
             } else if bridge.is_none() {
                 for (filter, options) in &session.subscriptions {

@@ -14,6 +14,7 @@ use twinboard_messaging::broker::peer;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{ConnAck, Connect, Notice};
 use twinboard_messaging::mqtt::{ClientId, Packet, QoS, Reason};
+use twinboard_messaging::program::fence::is_internal;
 
 use super::Ledger;
 use super::journey_log::Recorder;
@@ -311,6 +312,7 @@ impl Ledger {
             self.brokers.add_will_of(key.clone(), will);
         }
         let lost_messages = self.restarts.take_lost_session(key);
+        let queued_at_end = self.restarts.queued_at_end.remove(key);
         // The broker's other machine may have the session. A session that the broker has lost is
         // new, even if an unanswered CONNECT has begun it.
         let may_be_elsewhere = self.is_diverged(&key.broker) && !connect.clean_start;
@@ -340,8 +342,8 @@ impl Ledger {
             let totals = Arc::make_mut(&mut self.totals);
             totals.sessions_without_disk += u64::from(had_no_disk);
             totals.are_sessions_kept_since_switch = false;
-            let owed = lost_messages
-                .unwrap_or(self.session(key).pending.len() + self.session(key).outgoing.len());
+            let owed = lost_messages.or(queued_at_end);
+            let owed = owed.unwrap_or_else(|| self.open_deliveries(key).count());
             self.anomalies.forgotten_sessions.add(owed, key, entry);
             if answer.session_present {
                 self.clients.lose_subscriptions(number);
@@ -413,6 +415,9 @@ impl Ledger {
     pub(super) fn end_session(&mut self, key: &SessionKey, forgotten: bool) {
         self.wake_queue(key);
         if !forgotten {
+            let stored = self.open_deliveries(key).filter(|(_, message)| message.is_restored());
+            let stored = stored.filter(|(_, message)| !is_internal(&message.topic)).count();
+            self.causes.stored_queue_discarded(key, stored);
             self.lose_queue_of_peer(key);
             self.subscriber_left(key);
         }
@@ -479,11 +484,10 @@ impl Ledger {
         entry: &Arc<Entry>,
     ) {
         let key = SessionKey { broker: broker.clone(), client: client.clone() };
-        let saw_all = self.saw_all_packets();
+        let (saw_all, owed) = (self.saw_all_packets(), self.open_deliveries(&key).count());
         let session = self.session(&key);
         let may_expire = session.expires_s.is_some() && session.away_since.is_some();
         if may_expire && saw_all && !session.has_expired(entry.at + CLOCK_TOLERANCE) {
-            let owed = session.pending.len() + session.outgoing.len();
             self.anomalies.forgotten_sessions.add(owed, &key, entry);
         }
         self.end_session(&key, false);

@@ -16,6 +16,9 @@ pub struct Inventory {
     pub retained: Listed<MessageDigest>,
     /// The number that the next message gets.
     pub next_message: Option<MessageId>,
+    /// The stored sessions that the broker has ended at its start because of new settings, with their queues' lengths.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub discarded: Vec<(ClientId, usize)>,
 }
 
 /// The first items of a list, and the number of the others.

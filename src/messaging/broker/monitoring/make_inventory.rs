@@ -81,7 +81,8 @@ impl Broker {
         let mut retained = Room::new(MAX_RETAINED).list(retained, MessageDigest::of);
         retained.items.sort_by_key(|message| message.number);
         retained.left_out = self.retained.count().saturating_sub(retained.items.len());
-        Inventory { sessions, retained, next_message: Some(MessageId(self.next_message)) }
+        let next_message = Some(MessageId(self.next_message));
+        Inventory { sessions, retained, next_message, discarded: self.discarded_at_start.clone() }
     }
 
     fn list_session(

@@ -35,6 +35,8 @@ pub(in crate::verdict::ledger) struct RestartLog {
     pub without_disk_at: BTreeMap<Endpoint, u64>,
     /// The sessions that were lost in this way, until their clients come back.
     pub sessions_without_disk: BTreeSet<SessionKey>,
+    /// The length of each queue at its broker's first end since the client has last connected.
+    pub queued_at_end: BTreeMap<SessionKey, usize>,
 }
 
 /// Why a machine has lost its whole state.

@@ -85,6 +85,10 @@ impl Ledger {
             self.counts.unjudged =
                 self.counts.unjudged.saturating_add(listed.queue.left_out as u64);
         }
+        for (client, count) in &inventory.discarded {
+            let session = SessionKey { broker: broker.clone(), client: client.clone() };
+            self.causes.stored_queue_discarded(&session, *count);
+        }
         let mut opening = Opening::of(inventory);
         for (listed, message) in queued_messages(broker, inventory, entry) {
             self.note_earlier_message(&message.topic);
@@ -102,6 +106,10 @@ impl Ledger {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         self.restarts.ended(&broker, self.entries.last_number());
         self.protocol.broker_ended(board);
+        for session in self.brokers.sessions_at(&broker) {
+            let queued = self.open_deliveries(&session).count();
+            self.restarts.queued_at_end.entry(session).or_insert(queued);
+        }
         if !self.restarts.stopped(board) {
             return;
         }
