@@ -10,6 +10,7 @@ mod balancer;
 mod bench;
 mod by_hand;
 mod causes;
+mod changed_bridges;
 mod changes;
 mod check;
 mod clients;

@@ -17,6 +17,7 @@ use twinboard_configuration::system::{Broker, CableName, HostName, NodeName, Sys
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::inventory::PayloadDigest;
+use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId};
 
 use super::Endpoint;
@@ -185,6 +186,9 @@ pub struct SystemFacts {
     /// The brokers that have `queue_qos0_messages`.
     #[serde(default)]
     pub queue_qos0: BTreeSet<HostName>,
+    /// The brokers whose bridges accept what the subscriptions of earlier rules still bring.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub with_old_subscriptions: BTreeSet<HostName>,
 }
 
 /// What the settings of a program say about its session.
@@ -290,6 +294,11 @@ impl SystemFacts {
         }
         if broker.engine == Engine::Mosquitto && settings.limits.max_queued_messages > 0 {
             self.queue_limits.insert(board.clone(), settings.limits.max_queued_messages as u64);
+        }
+        if broker.engine == Engine::Mosquitto
+            || broker.engine == Engine::Native && settings.limits.has(Difference::OldSubscriptions)
+        {
+            self.with_old_subscriptions.insert(board.clone());
         }
         if settings.limits.queue_qos0_messages {
             self.queue_qos0.insert(board.clone());

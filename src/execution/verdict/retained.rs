@@ -251,8 +251,15 @@ fn harmless_reason(
                 .to_owned(),
         );
     }
-    if !is_written_locally && !is_written_remotely {
-        return Some("no client published it since the trace began".to_owned());
+    let (writer, direction, topic) = match (is_written_locally, is_written_remotely) {
+        (true, _) => (&bridge.local, Direction::Out, local),
+        (_, true) => (&bridge.remote, Direction::In, remote),
+        _ => return Some("no client published it since the trace began".to_owned()),
+    };
+    if bridge.rules.forward(direction, topic).is_none() {
+        return Some(format!(
+            "a client published it at `{writer}`, and no rule leads away from there"
+        ));
     }
     None
 }

@@ -126,6 +126,22 @@ impl BridgeRules {
         Some((&self.0.all[first], self.rename(direction, topic)?))
     }
 
+    /// What a bridge makes of a message from its remote broker: the rule with the highest QoS, the local topic, and
+    /// the QoS. Without a rule, the message has come by a subscription of earlier rules. A bridge that
+    /// `is_like_mosquitto` accepts it all the same, and lowers no QoS.
+    #[doc(hidden)]
+    pub fn take_in(
+        &self,
+        topic: &Topic,
+        qos: QoS,
+        is_like_mosquitto: bool,
+    ) -> Option<(Option<&BridgeRule>, Topic, QoS)> {
+        let matching = self.matching(Direction::In, topic).into_iter();
+        let rule = matching.map(|at| &self.0.all[at]).max_by_key(|rule| rule.qos());
+        let qos = if is_like_mosquitto { qos } else { qos.min(rule?.qos()) };
+        Some((rule, self.rename(Direction::In, topic)?, qos))
+    }
+
     fn way(&self, direction: Direction) -> &OneWay {
         if direction == Direction::In { &self.0.incoming } else { &self.0.outgoing }
     }

@@ -172,6 +172,8 @@ pub enum Miss {
     SameId,
     /// The broker has had the chance to send it, and has not.
     NotSent,
+    /// A bridge has brought it to another of its addresses, from which no way leads to the subscriber.
+    OtherAddress,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

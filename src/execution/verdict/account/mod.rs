@@ -38,6 +38,8 @@ pub enum Uncounted {
     Earlier,
     /// They are for subscriptions from before the run, which their broker does not report.
     EarlierSession,
+    /// They were published before a bridge got the rule or the address that leads to a subscriber.
+    BeforeRule,
     /// They were published between two connections of what may be one client without an id.
     WithoutId,
     /// The trace does not show whether or when their broker has published them.

@@ -63,6 +63,7 @@ impl Account {
             Uncounted::Earlier => "messages from an earlier start",
             Uncounted::EarlierSession => "messages for older sessions",
             Uncounted::WithoutId => "the gaps of clients without an id",
+            Uncounted::BeforeRule => "messages for which a bridge had no way yet",
             Uncounted::Wills => "some wills",
             Uncounted::DuringEdit => "messages during an edit",
         });
@@ -258,6 +259,7 @@ fn miss_text(miss: Miss, broker: &str, via: &str) -> String {
             format!("{broker} took the packet id for that of an earlier message")
         }
         Miss::RulesChanged => format!("the rules of {via} were changed meanwhile"),
+        Miss::OtherAddress => format!("{via} sent it to another of its addresses"),
         Miss::SameId => "another client with the same id had taken over the session".to_owned(),
         Miss::NotSent => format!("not sent to {via} by {broker}, which gives no reason"),
     }

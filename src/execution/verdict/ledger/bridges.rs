@@ -12,7 +12,10 @@ use crate::trace::{BridgeFacts, Endpoint};
 
 #[derive(Debug, Default)]
 pub(super) struct Bridges {
+    /// The remote broker of each is the one to which it has last connected, or else that of its first address.
     pub(super) all: Vec<BridgeFacts>,
+    /// The same bridges, each with its first address.
+    pub(super) configured: Vec<BridgeFacts>,
     /// The indexes in `all` of the bridges that have a session, at either end.
     by_session: BTreeMap<SessionKey, Vec<usize>>,
     /// The indexes in `all` of the bridges that begin or end at each broker.
@@ -24,11 +27,14 @@ pub(super) struct Bridges {
 }
 
 impl Bridges {
-    pub(super) fn new(all: Vec<BridgeFacts>) -> Self {
+    pub(super) fn new(all: Vec<BridgeFacts>, configured: Vec<BridgeFacts>) -> Self {
         let mut bridges = Self::default();
         for (index, bridge) in all.iter().enumerate() {
+            for broker in BTreeSet::from([&bridge.local, &bridge.remote, &configured[index].remote])
+            {
+                bridges.by_broker.entry(broker.clone()).or_default().push(index);
+            }
             for session in [bridge.local_key(), bridge.remote_key()] {
-                bridges.by_broker.entry(session.broker.clone()).or_default().push(index);
                 bridges.by_session.entry(session).or_default().push(index);
             }
             bridges.locals.insert(bridge.local.clone());
@@ -38,7 +44,7 @@ impl Bridges {
                 .or_default()
                 .push(bridge.remote_session.clone());
         }
-        Self { all, ..bridges }
+        Self { all, configured, ..bridges }
     }
 
     /// The bridges that have this session at one of their ends.
@@ -46,9 +52,14 @@ impl Bridges {
         self.by_session.get(session).into_iter().flatten().map(|index| &self.all[*index])
     }
 
-    /// The bridges that begin or end at a broker.
-    pub(super) fn at(&self, broker: &Endpoint) -> impl Iterator<Item = &BridgeFacts> + use<'_> {
-        self.by_broker.get(broker).into_iter().flatten().map(|index| &self.all[*index])
+    /// The bridges that begin or end at a broker. One at a later address comes a second time, with its first.
+    pub(super) fn at(&self, broker: &Endpoint) -> Vec<&BridgeFacts> {
+        let indexes = self.by_broker.get(broker).into_iter().flatten();
+        let both = indexes.flat_map(|index| [&self.all[*index], &self.configured[*index]]);
+        let mut found: Vec<_> =
+            both.filter(|it| [&it.local, &it.remote].contains(&broker)).collect();
+        found.dedup_by_key(|bridge| (&bridge.cable, &bridge.remote));
+        found
     }
 
     /// The bridge that has this session at its own broker.

@@ -305,6 +305,10 @@ impl Ledger {
         let may_be_resumed = connection.may_be_resumed();
         let ends = Arc::clone(&connection.ends);
         let early_requests = connection.requests.clone();
+        let bridge = bridge_session.as_ref().and_then(|session| self.bridges.local(session));
+        if bridge.is_some_and(|bridge| bridge.remote != key.broker) {
+            self.set_bridges(&self.bridges.configured.clone());
+        }
         // With MQTT 5, this packet tells the id that the broker has assigned.
         if ends.client.as_ref().is_some_and(|id| *id != connect.client_id)
             && let Some(will) = will_of(&connect)

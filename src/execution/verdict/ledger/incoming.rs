@@ -17,7 +17,7 @@ use twinboard_messaging::broker::event::IncomingPacket;
 use twinboard_messaging::broker::http::is_for_bridge;
 use twinboard_messaging::broker::peer::Version;
 use twinboard_messaging::mqtt::packet::Publish;
-use twinboard_messaging::mqtt::{ClientId, Direction, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::{ClientId, QoS, Reason, Topic};
 
 use super::connections::ConnectionEnd;
 use super::journey_log::Recorder;
@@ -79,20 +79,7 @@ impl Ledger {
             }
             return Recorder::of(self).follow_arrival(&end.session, packet, message);
         }
-        // At the broker that owns a bridge, an `in` rule must match, and may rename the topic.
-        let (topic, rule) = if end.is_bridge {
-            let bridge = self.bridges.local(&end.session);
-            let Some((rule, topic)) =
-                bridge.and_then(|bridge| bridge.rules.forward(Direction::In, sent_topic))
-            else {
-                return;
-            };
-            (topic, Some((rule.to_string(), sent_topic.clone())))
-        } else {
-            (sent_topic.clone(), None)
-        };
-        let publisher = Publisher { client: end.session.client.clone(), rule };
-        let key = self.add_message(&end.session, publish, &topic, publisher, entry, delivery);
+        let Some(key) = self.add_message(end, packet, delivery) else { return };
         if let Some(id) = publish.packet_id
             && publish.qos == QoS::ExactlyOnce
             && self.session(&end.session).persistent
@@ -148,16 +135,14 @@ impl Ledger {
         }
     }
 
-    /// Adds a message that is new to its broker.
+    /// Adds a message that is new to its broker, unless the broker's own bridge discards it.
     fn add_message(
         &mut self,
-        from: &SessionKey,
-        publish: &Publish,
-        topic: &Topic,
-        publisher: Publisher,
-        entry: &Arc<Entry>,
+        end: &ConnectionEnd,
+        packet: &PublishPacket<'_>,
         delivery: Option<DeliveryKey>,
-    ) -> MessageKey {
+    ) -> Option<MessageKey> {
+        let (from, PublishPacket { publish, entry, .. }) = (&*end.session, *packet);
         // Between peers, a retained message carries its version and its first QoS as properties.
         let version = match Version::of(&publish.properties) {
             Some(version) if self.session(from).peer => Some(version),
@@ -165,9 +150,16 @@ impl Ledger {
         };
         let retain = publish.retain || version.is_some();
         let original_qos = version.map_or(publish.qos, |version| version.qos.min(publish.qos));
-        let qos = match &publisher.rule {
-            Some((_, remote)) => self.cap_qos(from, original_qos, remote),
-            None => original_qos,
+        let mut publisher = Publisher { client: from.client.clone(), rule: None };
+        let (ref topic, qos) = if end.is_bridge {
+            let keeps_old = self.system.with_old_subscriptions.contains(from.broker.as_board()?);
+            let rules = &self.bridges.local(from)?.rules;
+            let (rule, topic, qos) = rules.take_in(packet.topic, original_qos, keeps_old)?;
+            let rule = rule.map_or("of an earlier config".to_owned(), ToString::to_string);
+            publisher.rule = Some((rule, packet.topic.clone()));
+            (topic, qos)
+        } else {
+            (packet.topic.clone(), original_qos)
         };
         let parent = delivery.map(|(message, _)| message);
         let Lineage { original, visits, passes } =
@@ -239,7 +231,7 @@ impl Ledger {
         if passes > 1 {
             self.add_loop(key, passes, entry);
         }
-        key
+        Some(key)
     }
 
     /// Counts that the broker may forward a message once more.
@@ -260,16 +252,6 @@ impl Ledger {
                 session.unnumbered.pop_front_if(|first| *first == key);
             }
         }
-    }
-
-    /// The QoS with which a bridge brings in a message on this topic of the remote broker.
-    fn cap_qos(&self, from: &SessionKey, qos: QoS, topic: &Topic) -> QoS {
-        let bridge = self.bridges.local(from);
-        let caps = bridge.into_iter().flat_map(|bridge| {
-            let matching = bridge.rules.matching(Direction::In, topic).into_iter();
-            matching.map(|index| bridge.rules[index].qos())
-        });
-        caps.max().map_or(qos, |cap| cap.min(qos))
     }
 
     /// Removes a message, and the state that sessions and brokers have of it.

@@ -225,13 +225,13 @@ impl Ledger {
                     wall_clock,
                     ..Self::default()
                 };
-                self.set_bridges(&bridges.all);
+                self.set_bridges(&bridges.configured);
             }
             Event::Bridges(bridges) => {
                 let before = Arc::clone(&self.bridges);
                 self.excuse_stopped_brokers();
                 self.set_bridges(bridges);
-                if before.all != self.bridges.all {
+                if before.configured != self.bridges.configured {
                     self.suspend_interests_for_edit();
                 }
             }
@@ -353,12 +353,18 @@ impl Ledger {
                 self.end_session(&session, false);
             }
         }
-        let bridges = bridges.iter().map(|bridge| BridgeFacts {
+        let with_remote = |bridge: &BridgeFacts, remote: &Endpoint| BridgeFacts {
             local: self.broker_of(&bridge.local),
-            remote: self.broker_of(&bridge.remote),
+            remote: self.broker_of(remote),
             ..bridge.clone()
+        };
+        let present = bridges.iter().map(|bridge| {
+            let connections = self.tracker().connections();
+            let dialled = connections.filter(|it| it.is_accepted && it.ends.cable == bridge.cable);
+            with_remote(bridge, dialled.last().map_or(&bridge.remote, |it| &it.session.broker))
         });
-        self.bridges = Arc::new(Bridges::new(bridges.collect()));
+        let configured = bridges.iter().map(|bridge| with_remote(bridge, &bridge.remote));
+        self.bridges = Arc::new(Bridges::new(present.collect(), configured.collect()));
         for bridge in &Arc::clone(&self.bridges).all {
             let key = bridge.local_key();
             let session = self.session(&key);
@@ -374,6 +380,7 @@ impl Ledger {
             }
         }
         self.brokers.index_subscribers();
+        self.follow_new_ways();
     }
 
     /// The broker that an endpoint counts as: see [`SameBrokers`].

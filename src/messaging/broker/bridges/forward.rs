@@ -131,14 +131,8 @@ impl Broker {
         publish: &Publish,
     ) -> Option<LocalForm> {
         let rules = &self.bridge_settings(bridge).rules;
-        let matching = rules.matching(Direction::In, &publish.topic).into_iter();
-        let rule = matching.map(|at| &rules[at]).max_by_key(|rule| rule.qos());
-        let qos = if self.settings.limits.has(Difference::OldSubscriptions) {
-            publish.qos
-        } else {
-            publish.qos.min(rule?.qos())
-        };
-        let topic = rules.rename(Direction::In, &publish.topic)?;
+        let is_like_mosquitto = self.settings.limits.has(Difference::OldSubscriptions);
+        let (rule, topic, qos) = rules.take_in(&publish.topic, publish.qos, is_like_mosquitto)?;
         Some(LocalForm { topic, qos, packet: self.incoming_packet(conn, publish, rule) })
     }
 

@@ -186,7 +186,11 @@ impl<'a> Hop<'a> {
         let connection = self.ledger.tracker().connection(packet.connection.number);
         if self.to.subscriber.is_none() {
             let Some(child) = delivery.child else { return Some(Reason::Miss(Miss::RulesChanged)) };
-            self.ledger.messages.get(child)?;
+            let is_elsewhere =
+                self.to.next_broker != Some(&self.ledger.messages.get(child)?.broker);
+            if is_elsewhere {
+                return Some(Reason::Miss(Miss::OtherAddress));
+            }
             // The next broker has it under another topic.
             if connection.is_some() && delivery.progress == DeliveryProgress::Done {
                 return Some(Reason::Miss(Miss::RulesChanged));

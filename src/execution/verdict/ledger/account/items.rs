@@ -211,6 +211,14 @@ impl Items {
         journey
     }
 
+    /// Adds the same attempt with another reach.
+    pub(super) fn add_way(&mut self, key: JourneyKey, attempt: Attempt) {
+        if let Some(message) = self.messages.get_mut(key.0).map(Arc::make_mut) {
+            message.attempts.truncate(MAX_ATTEMPTS);
+            message.attempts.push(attempt);
+        }
+    }
+
     /// Adds an open item, unless the message has one for this subscriber and topic.
     pub(super) fn add(
         &mut self,

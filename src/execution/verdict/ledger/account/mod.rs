@@ -180,7 +180,7 @@ impl Ledger {
             self.book.last_activity = self.now;
         }
         match &entry.event {
-            Event::Bridges(_) | Event::AccessLists(_) => self.book.reaches.invalidate(),
+            Event::AccessLists(_) => self.book.reaches.invalidate(),
             Event::Node { node, action } => {
                 self.follow_frozen_subscriber(node, *action);
                 if matches!(

@@ -8,9 +8,12 @@ use twinboard_configuration::system::CableName;
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::mqtt::{Direction, Topic};
 
+use super::items::Attempt;
 use super::subscribers::Login;
 use crate::trace::{BridgeFacts, Endpoint};
+use crate::verdict::account::Uncounted;
 use crate::verdict::account::{SubscriberId, Via};
+use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, SessionKey};
 
 /// Prefixes in a mesh of bridges could give one message a vast number of topics.
@@ -90,6 +93,27 @@ impl Ledger {
         }
         self.book.reaches.cache.insert(key, Arc::clone(&reach));
         reach
+    }
+
+    /// The rules or the address of a bridge have changed. A message that is still under way may take the new
+    /// ways. The others are not counted for the subscribers that only these would have reached.
+    pub(in crate::verdict::ledger) fn follow_new_ways(&mut self) {
+        self.wake_all_queues();
+        self.book.reaches.invalidate();
+        let messages = self.book.items.since(JourneyKey(0));
+        let last = messages.filter_map(|(key, it)| Some((key, it.attempts.last()?.clone())));
+        for (key, old) in last.collect::<Vec<_>>() {
+            let reach = self.reach(&old.publisher, &old.reach.stops[0].topic);
+            let [before, after] = [&old.reach, &reach].map(|it| {
+                it.stops.iter().map(|stop| (&stop.broker, &stop.topic)).collect::<Vec<_>>()
+            });
+            if reach.targets.iter().any(|target| !before.contains(&after[target.stop])) {
+                self.book.uncounted.insert(Uncounted::BeforeRule);
+            }
+            if before != after && self.book.items.is_open(key) {
+                self.book.items.add_way(key, Attempt { reach, ..old });
+            }
+        }
     }
 
     /// Follows all bridges, breadth first.

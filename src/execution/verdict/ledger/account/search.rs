@@ -60,6 +60,8 @@ pub(super) struct Receiver<'a> {
     pub is_clean: Option<bool>,
     /// `None` for a bridge.
     pub subscriber: Option<&'a Subscriber>,
+    /// The broker to which a bridge should bring the message.
+    pub next_broker: Option<&'a Endpoint>,
 }
 
 impl Receiver<'_> {
@@ -199,6 +201,7 @@ impl<'a> Search<'a> {
                 via: &Via::Subscriber,
                 is_clean: Some(subscriber.login.as_ref().is_some_and(|login| login.is_clean)),
                 subscriber: Some(subscriber),
+                next_broker: None,
             };
             walk.leaving(stop, &receiver)
         });
@@ -261,6 +264,7 @@ impl Walk<'_> {
                 via: &leg.via,
                 is_clean: leg.is_clean,
                 subscriber: None,
+                next_broker: Some(&self.attempt.reach.stops[stop].broker),
             };
             self.leaving(leg.from, &bridge)
         });
