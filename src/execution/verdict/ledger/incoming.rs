@@ -17,7 +17,7 @@ use twinboard_messaging::broker::event::IncomingPacket;
 use twinboard_messaging::broker::http::is_for_bridge;
 use twinboard_messaging::broker::peer::Version;
 use twinboard_messaging::mqtt::packet::Publish;
-use twinboard_messaging::mqtt::{ClientId, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
 
 use super::connections::ConnectionEnd;
 use super::journey_log::Recorder;
@@ -438,7 +438,10 @@ impl Ledger {
         let key = SessionKey { broker: broker.clone(), client: client.clone() };
         let session = self.session(&key);
         let message = match packet.packet_id {
-            Some(id) => session.incoming.get(&id).map(|incoming| incoming.message),
+            Some(id) => match session.incoming.get(&id) {
+                Some(incoming) => Some(incoming.message),
+                None => self.only_message_without_client_id(broker, topic, id),
+            },
             // The ledger has no messages on these topics.
             None if super::is_brokers_own(topic) && !is_for_bridge(topic) => None,
             None => session.unnumbered.pop_front(),
@@ -448,6 +451,22 @@ impl Ledger {
         self.remove_deliveries_for_unread_subscriptions(message);
         self.renew_deliveries(message);
         Some(message)
+    }
+
+    /// A broker names a client without an id by one that no packet shows. Its open handshake tells who is meant,
+    /// unless another such client has an equal one.
+    fn only_message_without_client_id(
+        &self,
+        broker: &Endpoint,
+        topic: &Topic,
+        id: PacketId,
+    ) -> Option<MessageKey> {
+        let unnamed = self.tracker().connections().filter(|it| it.ends.client.is_none());
+        let open = unnamed.filter_map(|it| self.find_session(&it.session)?.incoming.get(&id));
+        let mut fitting = open
+            .filter_map(|incoming| self.messages.get(incoming.message))
+            .filter(|it| it.broker == *broker && it.topic == *topic && it.number.is_none());
+        fitting.next().filter(|_| fitting.next().is_none()).map(|message| message.key)
     }
 
     /// Packets are missing in the trace. They may contain any open delivery, so those that are not
