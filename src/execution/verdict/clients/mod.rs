@@ -35,6 +35,7 @@ pub use self::client::Client;
 
 use twinboard_configuration::conf::rumqttd;
 use twinboard_configuration::system::{Action, NodeName};
+use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::reasons::Ending;
 use twinboard_messaging::broker::{self, http};
 use twinboard_messaging::cable::{self, Direction};
@@ -144,6 +145,13 @@ impl Clients {
                 self.closed_by_client(at, *connection, causes);
             }
             Fact::ProgramStarted { program } => self.program_started(program, causes),
+            Fact::Broker { board, change: StateChange::Stopped } => {
+                for followed in self.all.values_mut() {
+                    if followed.client.session.broker.as_board() == Some(board) {
+                        followed.restoring.broker_ended();
+                    }
+                }
+            }
             // After a click, the program publishes the user's choice, and not its defaults.
             Fact::Click { program } => {
                 for followed in self.all.values_mut() {

@@ -25,14 +25,15 @@ use std::time::Duration;
 
 use serde_json::Value;
 use twinboard_configuration::system::NodeName;
-use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{ClientId, Topic};
 
 use super::Client;
 use super::presence::is_presence;
 use super::retaining::{MAX_PAYLOAD, RetainedMessage};
 use crate::trace::Endpoint;
 use crate::verdict::causes::{Cause, Causes};
+use crate::verdict::tracker::SessionKey;
 
 /// A later message is a reaction to something, and no part of the start.
 const START_TIME: Duration = Duration::from_secs(2);
@@ -74,6 +75,7 @@ struct Read {
     broker: Endpoint,
     /// The program that has read it; none for a client from outside.
     program: Option<NodeName>,
+    client: ClientId,
     message: Received,
 }
 
@@ -83,6 +85,8 @@ struct Sources<'a> {
     certain: Vec<&'a Received>,
     /// Those that have just reached a connection from outside, which may be one of its own.
     possible: Vec<&'a Received>,
+    /// Whether the id of such a connection begins with the client's, as in `lamp-restore`.
+    has_namesake: bool,
 }
 
 /// What is needed to judge the starts of one client.
@@ -95,6 +99,8 @@ pub(super) struct Restoring {
     is_restarted: bool,
     /// Whether the user has clicked in the program since its start, so that a change is intended.
     is_clicked: bool,
+    /// Whether its broker has ended since it last connected.
+    has_lost_broker: bool,
     connections: u64,
     start: Start,
 }
@@ -105,6 +111,8 @@ struct Start {
     at: Duration,
     /// Whether the client is known to be a new process.
     is_new_process: bool,
+    /// Whether the end of its broker explains why it connects again.
+    is_return: bool,
     /// Whether a retained message has reached the client.
     has_retained: bool,
     received: Vec<Received>,
@@ -155,6 +163,10 @@ impl Restoring {
         self.is_clicked = true;
     }
 
+    pub(super) fn broker_ended(&mut self) {
+        self.has_lost_broker = true;
+    }
+
     /// A new connection. `old` is the client as it was before.
     pub(super) fn connect(&mut self, old: &Client, at: Duration) {
         // The start of a process goes on after a connection on which it has only read.
@@ -163,7 +175,8 @@ impl Restoring {
             || self.connections == 0
             || self.start.is_new_process && has_only_read;
         self.connections += 1;
-        self.start = Start { at, is_new_process, ..Start::default() };
+        let is_return = std::mem::take(&mut self.has_lost_broker);
+        self.start = Start { at, is_new_process, is_return, ..Start::default() };
     }
 
     /// Judges a message that the client publishes.
@@ -185,8 +198,8 @@ impl Restoring {
         self.defaults.entry(topic.clone()).or_insert_with(|| state.clone());
         start.published.insert(topic.clone(), None);
         let is_will = client.connect.will.as_ref().is_some_and(|will| will.message.topic == *topic);
-        // Of a client that the lab has not started, any connection may be a restart.
-        let is_restart = start.is_new_process || client.program.is_none();
+        // Of a client that the lab has not started, any other connection may be a restart.
+        let is_restart = start.is_new_process || client.program.is_none() && !start.is_return;
         if is_will || !is_restart || self.is_clicked || at > start.at + START_TIME {
             return;
         }
@@ -194,7 +207,10 @@ impl Restoring {
         let changed: Vec<_> = changes(&old, &state).collect();
         let sources = Sources {
             certain: start.received.iter().chain(reads.of_process(client)).collect(),
-            possible: reads.of_strangers(client, message).collect(),
+            possible: reads.of_strangers(client, message).map(|read| &read.message).collect(),
+            has_namesake: reads
+                .of_strangers(client, message)
+                .any(|read| read.client.as_str().starts_with(client.session.client.as_str())),
         };
         if let Some(before) = before
             && let Some(copy) = sources.find_old_copy(&changed, before)
@@ -259,8 +275,9 @@ impl Reads {
         if self.0.len() == MAX_READS {
             self.0.pop_front();
         }
-        let broker = client.session.broker.clone();
-        self.0.push_back(Arc::new(Read { broker, program: client.program.clone(), message }));
+        let SessionKey { broker, client: id } = client.session.clone();
+        let program = client.program.clone();
+        self.0.push_back(Arc::new(Read { broker, program, client: id, message }));
     }
 
     /// A new process of this program knows nothing of what the last one has read.
@@ -285,11 +302,11 @@ impl Reads {
         &self,
         client: &Client,
         published: &Sighting<'_>,
-    ) -> impl Iterator<Item = &Received> {
+    ) -> impl Iterator<Item = &Arc<Read>> {
         let last_change = published.retained.map(|old| old.unchanged_since).unwrap_or_default();
         let since = published.at.saturating_sub(HANDOVER_TIME).max(last_change);
         let reads = self.at_broker_of(client).filter(|read| read.program.is_none());
-        reads.map(|read| &read.message).filter(move |message| message.at >= since)
+        reads.filter(move |read| read.message.at >= since)
     }
 }
 
@@ -346,8 +363,9 @@ impl Start {
             |change: &Change<'_>| change.key != topic.as_str() && !change.value.is_number();
         let mut unexplained = state.clone();
         unexplained.retain(|key, value| !sources.may_explain(&Change { key, value }));
-        let has_retained =
-            self.has_retained || sources.certain.iter().any(|source| source.is_retained);
+        let has_retained = self.has_retained
+            || sources.has_namesake
+            || sources.certain.iter().any(|source| source.is_retained);
         Suspect {
             state: state.clone(),
             is_blind: self.is_new_process && !has_retained,

@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use twinboard_configuration::system::NodeName;
+use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_messaging::broker::StateChange;
 
 use super::tests::RETAINED;
 use crate::trace::Endpoint;
@@ -184,4 +185,29 @@ fn a_program_that_reads_an_older_copy_on_another_connection_is_named() {
     card.read("reader", &[("card1", NEWER)]);
     card.publish(MERGED, &[]);
     assert_eq!(card.mistakes(), [Cause::OldCopy]);
+}
+
+/// The lab does not see a click in the window of a client from outside.
+#[test]
+fn a_click_between_the_reading_and_the_first_message_is_no_default() {
+    let mut card = Card::new(Origin::Outside);
+    card.retain("all", STORED);
+    card.read("card-restore", &[("all", STORED)]);
+    card.publish(MERGED, &[("all", STORED)]);
+    assert_eq!(card.mistakes(), []);
+}
+
+#[test]
+fn a_click_while_the_broker_is_down_is_no_default() {
+    for (has_broker_ended, expected) in [(true, &[][..]), (false, &[Cause::Defaults])] {
+        let mut card = Card::new(Origin::Outside);
+        card.publish(DEFAULTS, &[]);
+        if has_broker_ended {
+            let (board, change) = (HostName::new("one"), StateChange::Stopped);
+            card.trace.add_event(Fact::Broker { board, change }.into());
+        }
+        card.retain("all", STORED);
+        card.publish(DEFAULTS, &[("all", STORED)]);
+        assert_eq!(card.mistakes(), expected);
+    }
 }
