@@ -18,7 +18,8 @@ fn card1(board: &Board) -> Outcome {
     board.show(&states);
 
     // 1. Restore, before anything is published. While the bridge is cut, `sensors/all` lacks the
-    // last clicks, so `sensors/card1` is read after it, and wins.
+    // last clicks, so `sensors/card1` is read after it, and wins. If nothing is retained, the
+    // sensors stay unknown for now, because card 2 may still know them.
     if let Some(all) = mqtt::read_retained(&options, "sensors/all", board)? {
         states.update(OWN_SENSORS, &all);
         states.default_to_ok(OWN_SENSORS);
@@ -42,13 +43,13 @@ fn card1(board: &Board) -> Outcome {
                 client.subscribe("sensors/card1", QOS)?;
             }
             Event::Click(click) => states.apply(click),
-            // Nothing was retained. Card 2 may still know the states, and answers with them.
+            // Card 2 publishes `sensors/all` after each `sensors/card1`, with the states it knows.
             Event::Message(message) if message.topic == "sensors/all" && !unknown.is_empty() => {
                 let Some(all) = board.read(&message) else { continue };
                 states.update(&unknown, &all);
                 states.default_to_ok(&unknown);
             }
-            // Its own message comes back. If it is another one, the retained state is corrected.
+            // Mostly, this is its own last message. If it has other states, publish the true ones below.
             Event::Message(message) if message.topic == "sensors/card1" => {
                 if board.read(&message).as_ref() == Some(&states) {
                     continue;

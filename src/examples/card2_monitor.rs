@@ -44,7 +44,7 @@ fn card2(board: &Board) -> Outcome {
                 let Some(card1) = board.read(&message) else { continue };
                 states.update(CARD1_SENSORS, &card1);
             }
-            // Its own message comes back. If it is another one, the retained state is corrected.
+            // Mostly, this is its own last message. If it has other states, publish the true ones below.
             Event::Message(message) if message.topic == "sensors/all" => {
                 if board.read(&message).as_ref() == Some(&states) {
                     continue;

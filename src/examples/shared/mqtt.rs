@@ -4,6 +4,7 @@ use std::time::Duration;
 use std::{env, thread};
 
 use rumqttc::Event::{Incoming, Outgoing};
+use rumqttc::Outgoing::Disconnect;
 use rumqttc::{Client, Connection, ConnectionError, MqttOptions, Packet, Publish, QoS};
 
 use crate::{Board, Event, Outcome, States};
@@ -33,12 +34,13 @@ fn options_for(client_id: &str, (host, port): (String, u16)) -> MqttOptions {
 /// Reads the states that the broker retains on a topic, if it has any.
 ///
 /// MQTT never says "nothing is retained". So this subscribes, and then sends a marker to itself. A
-/// retained message arrives before the marker. It needs a connection of its own, with a clean
-/// session, because rumqttd sends no retained message for a subscription that a session already has.
+/// retained message arrives before the marker. It uses a connection of its own, with a clean
+/// session: some brokers send no retained message for a subscription that a session already has.
 pub fn read_retained(options: &MqttOptions, topic: &str, board: &Board) -> Outcome<Option<States>> {
     let client_id = format!("{}-restore", options.client_id());
     let marker = format!("markers/{client_id}");
-    let options = options_for(&client_id, options.broker_address());
+    let mut options = options_for(&client_id, options.broker_address());
+    options.set_clean_session(true);
     let (client, mut connection) = Client::new(options.clone(), QUEUE_LENGTH);
     let mut retained = None;
     for event in connection.iter() {
@@ -52,7 +54,7 @@ pub fn read_retained(options: &MqttOptions, topic: &str, board: &Board) -> Outco
                 retained = board.read(&message);
             }
             Ok(Incoming(Packet::Publish(_marker))) => client.disconnect()?,
-            Ok(Outgoing(rumqttc::Outgoing::Disconnect)) => break,
+            Ok(Outgoing(Disconnect)) => break,
             Ok(_) => {}
             Err(error) => pause_offline(&options, &error, board),
         }
@@ -95,8 +97,11 @@ fn address(options: &MqttOptions) -> String {
     format!("{host}:{port}")
 }
 
-/// After a cut in a QoS 2 handshake, the broker repeats its PUBREL. rumqttc has forgotten that packet
-/// id, and would disconnect at it each time. So this makes it believe that it has received every id.
+/// Works around a bug of rumqttc. You need not understand this to understand the programs.
+///
+/// A QoS 2 message takes four packets: PUBLISH, PUBREC, PUBREL, PUBCOMP. After a cut, the broker
+/// repeats its PUBREL. rumqttc has forgotten that packet id, and would disconnect at it each time.
+/// So this makes it believe that it has received a PUBLISH with every id.
 fn accept_any_pubrel(connection: &mut Connection) {
     let state = &mut connection.eventloop.state;
     let real_events = state.events.len();

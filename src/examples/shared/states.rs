@@ -46,7 +46,7 @@ impl States {
 
     pub fn apply(&mut self, click: Click) {
         let (sensor, is_ok) = match click {
-            Click::Toggle(sensor) => (sensor, self.get(sensor) == Some(false)),
+            Click::Toggle(sensor) => (sensor, !self.get(sensor).unwrap_or(true)),
             Click::Set(sensor, is_ok) => (sensor, is_ok),
         };
         self.0.insert(sensor, Some(is_ok));

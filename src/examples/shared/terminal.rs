@@ -29,5 +29,10 @@ fn parse_click(line: &[u8], own_sensors: &[u8]) -> Option<Click> {
         return own_sensors.contains(&sensor).then_some(Click::Toggle(sensor));
     }
     let wanted = States::from_json(line).ok()?;
-    own_sensors.iter().find_map(|&sensor| Some(Click::Set(sensor, wanted.get(sensor)?)))
+    for &sensor in own_sensors {
+        if let Some(is_ok) = wanted.get(sensor) {
+            return Some(Click::Set(sensor, is_ok));
+        }
+    }
+    None
 }

@@ -100,9 +100,11 @@ impl Window {
         };
         let text = RichText::new(format!("Sensor {sensor}\n{}", states.word(sensor)));
         let mut tile = Button::new(text.size(20.0).color(Color32::BLACK)).fill(color);
-        if !self.own_sensors.contains(&sensor) {
-            // A lamp is round, and cannot be clicked.
-            tile = tile.corner_radius(40).sense(Sense::hover());
+        if self.own_sensors.contains(&sensor) {
+            tile = tile.corner_radius(16);
+        } else {
+            // A lamp is square, and cannot be clicked.
+            tile = tile.corner_radius(0).sense(Sense::hover());
         }
         if ui.add_sized([120.0, 80.0], tile).clicked() {
             self.board.send(Event::Click(Click::Toggle(sensor)));
