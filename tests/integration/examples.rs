@@ -18,7 +18,8 @@ use twinboard::verdict::account::Outcome;
 use twinboard::world::Snapshot;
 use twinboard_execution::run::story::{Fate, Subject};
 use twinboard_execution::verdict::journey::HopState;
-use twinboard_execution::world::reading::truth;
+use twinboard_execution::world::reading::lost_states::lost_states;
+use twinboard_execution::world::reading::{loss_text, truth};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
@@ -240,14 +241,18 @@ fn assert_green(world: &mut World) {
     assert!(breaches.is_empty(), "{breaches:?}");
 }
 
+/// What the Lab says about the last change of a sensor.
+fn fate_of(snapshot: &Snapshot, owner: &str, number: u8) -> Fate {
+    let name = sensor(snapshot, owner, number).name.clone();
+    let subject = Subject::Sensor(NodeName::new(owner), name);
+    Fate::of(&snapshot.follower(), &truth::tiles(snapshot), &subject).expect("a change")
+}
+
 /// Asserts that the Lab has followed the clicks on the sensors 2 and 5 to the display.
 #[track_caller]
 fn assert_last_clicks_are_delivered(snapshot: &Snapshot) {
-    let tiles = truth::tiles(snapshot);
     for (owner, number) in [(CARD1, 2), (CARD2, 5)] {
-        let name = sensor(snapshot, owner, number).name.clone();
-        let subject = Subject::Sensor(NodeName::new(owner), name);
-        let fate = Fate::of(&snapshot.follower(), &tiles, &subject).expect("a click");
+        let fate = fate_of(snapshot, owner, number);
         assert!(fate.journey.is_some() && fate.state == Some(HopState::Delivered), "{fate:?}");
     }
 }
@@ -285,6 +290,99 @@ fn each_takes_the_place_of_its_built_in_program_and_gives_it_back() {
         assert_eq!(shown.collect::<Vec<_>>(), ["KO", "KO", "OK", "KO", "KO", "OK"]);
         world.end();
     }
+}
+
+#[test]
+fn a_board_that_comes_back_leaves_the_place_to_the_example() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    world.set(CARD1, 1, false);
+    world.wait_until_agreed();
+    let mut example = take_over(&mut world, CARD1);
+    assert_green(&mut world);
+    let power = |on| system::Command::Power { board: system::HostName::new("board1"), on };
+    world.execute_ok(power(false));
+    example.wait_for("Offline");
+    example.type_line("1");
+    world.execute_ok(power(true));
+    world.wait_until_shows(DISPLAY, 1, true);
+    let snapshot = world.snapshot();
+    assert!(snapshot.successor(&NodeName::new(CARD1)).is_some());
+    assert_eq!(lost_states(snapshot), []);
+    world.end();
+}
+
+/// Stops the card 2 monitor, and connects a client with its id that subscribes to card 1.
+fn client_as_card_2(world: &mut World) -> Client {
+    act(world, CARD2, Action::Stop);
+    let mut client = Client::new(CARD2, true);
+    client.connect(address_of(world, "board2")).expect("it connects");
+    client.subscribe("sensors/card1", QoS::AtMostOnce).expect("it subscribes");
+    client.receive().expect("the retained states");
+    world.wait_until("it has taken over", |now| now.successor(&NodeName::new(CARD2)).is_some());
+    client
+}
+
+/// All sensors are OK, perhaps except sensor 5.
+fn publish_unretained(client: &mut Client, is_5_ok: bool) {
+    let states = (1..=6).map(|it| (format!("sensor_{it}"), it != 5 || is_5_ok));
+    let payload = serde_json::Value::from_iter(states).to_string();
+    client.publish("sensors/all", &payload, QoS::AtMostOnce, false).expect("it publishes");
+}
+
+/// The experiment of the examples' README.
+#[test]
+fn the_lab_names_the_state_that_a_client_loses_without_the_retain_flag() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    world.wait_until_agreed();
+    let mut client = client_as_card_2(&mut world);
+    publish_unretained(&mut client, true);
+    publish_unretained(&mut client, false);
+    world.wait_until_shows(DISPLAY, 5, false);
+    assert_eq!(lost_states(world.snapshot()), []);
+    drop(client);
+    world.wait_until("it has left", |now| now.successor(&NodeName::new(CARD2)).is_none());
+
+    let mut client = client_as_card_2(&mut world);
+    publish_unretained(&mut client, true);
+    world.wait_until("the state is lost", |now| !lost_states(now).is_empty());
+    let sentence = "Sensor 5 has lost its KO. Your client in the place of card2_monitor published \
+                    without the retain flag, so its broker did not keep the last state.";
+    assert_eq!(loss_text::sentences(world.snapshot(), str::to_owned), [sentence]);
+    world.end();
+}
+
+#[test]
+fn a_client_that_passes_on_an_old_state_is_named() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    world.wait_until_agreed();
+    let mut client = client_as_card_2(&mut world);
+    world.set(CARD1, 1, false);
+    client.receive().expect("the click");
+    world.wait_until_shows(CARD2, 1, false);
+    publish_unretained(&mut client, true);
+    world.wait_until_shows(CARD2, 1, true);
+    assert_eq!(fate_of(world.snapshot(), CARD1, 1).caption.words, ": received, but not passed on");
+    world.end();
+}
+
+#[test]
+fn a_click_in_an_example_waits_from_that_click_on() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    world.wait_until_agreed();
+    let mut example = take_over(&mut world, CARD1);
+    world.wait_until_shows(CARD1, 3, true);
+    assert_green(&mut world);
+    let command = CableCommand::cut();
+    world.execute_ok(system::Command::Cable { cable: CableName::new(BRIDGE), command });
+    let before_click = world.snapshot().now;
+    example.type_line("3");
+    world.wait_until_shows(CARD1, 3, false);
+    assert!(fate_of(world.snapshot(), CARD1, 3).since >= before_click);
+    world.end();
 }
 
 #[test]

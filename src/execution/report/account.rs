@@ -66,7 +66,7 @@ impl<'a> SubscriberJson<'a> {
         Self {
             subscriber: match &account.name {
                 SubscriberName::Program(name) => Some(name.as_str()),
-                SubscriberName::Client(id) => Some(id.as_str()),
+                SubscriberName::Client(id) | SubscriberName::Twin(id) => Some(id.as_str()),
                 SubscriberName::Group(filter) => Some(filter.as_str()),
                 SubscriberName::WithoutId | SubscriberName::Former => None,
             },

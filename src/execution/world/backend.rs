@@ -48,6 +48,11 @@ pub(super) trait WorldBackend {
         }
     }
 
+    /// Whether a client from outside had taken the place of this program, and is expected back.
+    fn awaits_successor(&self, _program: NodeIndex) -> bool {
+        false
+    }
+
     fn has_power(&self, host: usize) -> bool;
     /// Switches a host's power. This starts and ends no node.
     fn set_power(&mut self, host: usize, on: bool);

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::status::TopicTable;
@@ -125,6 +126,8 @@ pub struct Successor {
     pub client: Client,
     /// How the built-in program has ended.
     pub built_in: RunState,
+    /// When it has connected; `None` if it has only come back after its broker or its cable had failed.
+    pub(crate) started_at: Option<Duration>,
 }
 
 /// The status and the body of an HTTP response, or why there is none.

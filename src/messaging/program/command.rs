@@ -193,6 +193,8 @@ impl Mirror {
         let topics = setup.sensor_topics.to_vec();
         let mut mirror =
             Self::new(Arc::new(Settings { words: Vec::new(), sensors, topics, is_bound }), 0);
+        // Only what the client publishes shows the states of its own sensors.
+        mirror.mirrored.iter_mut().for_each(|sensor| sensor.is_published = true);
         for sensor in &mut mirror.state.remote_sensors {
             let source = setup.sensor_topics.iter().find(|topic| topic.has(sensor.place));
             sensor.topic = source.map(|source| source.topic.clone());

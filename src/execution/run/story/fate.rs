@@ -166,7 +166,12 @@ fn of_sensor(
     {
         // Measured values keep coming, so the wait counts from the first one that the tile missed.
         let shown_at = tile.shown.origin.map_or(Duration::ZERO, |(_, at)| at);
-        let first_missed = lane.iter().find(|change| change.at > shown_at).unwrap_or(change);
+        let is_missed = |it: &&Change| {
+            it.at > shown_at
+                && matches!(it.what, ChangeKind::Value(Some(_), _))
+                && !it.has_value_of(tile.shown)
+        };
+        let first_missed = lane.iter().find(is_missed).unwrap_or(change);
         fate.began = first_missed.at;
         fate.since = first_missed.at;
     }
@@ -208,9 +213,10 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
         return None;
     }
     let last = last_delivery(way.follower, tile, change);
-    let caption = if let Some(client) =
-        last.as_ref().and_then(|it| rival(snapshot, it, tile, change))
-    {
+    let caption = if tile.is_published_by_viewer() {
+        Caption::at(id, Tone::Lost, ": received, but not passed on")
+            .because(format!("{name} has published {shown} after it."))
+    } else if let Some(client) = last.as_ref().and_then(|it| rival(snapshot, it, tile, change)) {
         let client = names::endpoint(&snapshot.system, client);
         Caption::at(id, Tone::Lost, ": overwritten by another client")
             .because(format!("{client} has published {shown} after it."))

@@ -68,6 +68,8 @@ pub struct SubscriberAccount {
 pub enum SubscriberName {
     Program(NodeName),
     Client(ClientId),
+    /// A client that has the id of a built-in program, while that runs.
+    Twin(ClientId),
     WithoutId,
     /// All members of a shared subscription.
     Group(Filter),

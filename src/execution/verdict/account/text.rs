@@ -130,6 +130,7 @@ impl fmt::Display for SubscriberName {
         match self {
             Self::Program(name) => write!(f, "`{name}`"),
             Self::Client(id) => write!(f, "`{}`", shortened(id.as_str(), MAX_NAME)),
+            Self::Twin(id) => write!(f, "another client with the id of `{id}`"),
             Self::WithoutId => f.write_str("a client without an id"),
             Self::Group(filter) => {
                 write!(f, "the group `{}`", shortened(filter.as_str(), MAX_NAME))

@@ -370,7 +370,7 @@ async fn power_on<W: WorldBackend>(world: &mut W, host: usize) -> Result<(), Str
     world.set_power(host, true);
     let mut result = Ok(());
     for node in nodes_of(world, host) {
-        if !world.system().node(node).is_spare() {
+        if !world.system().node(node).is_spare() && !world.awaits_successor(node) {
             result = result.and(start(world, node).await);
         }
     }

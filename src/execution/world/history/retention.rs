@@ -9,7 +9,7 @@ use twinboard_configuration::system::{Action, HostName, NodeName, System, Target
 use twinboard_messaging::mqtt::Topic;
 
 use crate::trace::fact::Fact;
-use crate::trace::{Entry, Event, PacketEvent};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::world::reading::lost_states::LossReason;
 
 /// How many changes are kept for one topic.
@@ -152,7 +152,11 @@ impl Retention {
                 }
                 Some(LossReason::Deleted(topic.clone()))
             } else if packet.sender().name() == known.program.as_str() {
-                (!publish.retain).then_some(LossReason::NotRetained)
+                match packet.sender() {
+                    _ if publish.retain => None,
+                    Endpoint::Program(_) => Some(LossReason::NotRetained),
+                    _ => Some(LossReason::NotRetainedByClient),
+                }
             } else {
                 continue;
             };

@@ -85,6 +85,10 @@ impl WorldBackend for World {
         self.carry_out_live(request).await
     }
 
+    fn awaits_successor(&self, program: NodeIndex) -> bool {
+        matches!(self.node(program), LiveNode::Program(it) if it.awaits_successor || it.successor.is_some())
+    }
+
     fn has_power(&self, host: usize) -> bool {
         self.hosts[host].power
     }

@@ -33,6 +33,8 @@ pub(crate) struct ProgramNode {
     pub state: ProgramState,
     /// The client that has taken its place while it does not run.
     pub successor: Option<FollowedSuccessor>,
+    /// Whether its last successor has lost its connection without leaving, and so will be back.
+    pub awaits_successor: bool,
     pub cable: DialledCable,
     /// Whether its bridge is connected, as the lab has last told its present process.
     told_bridge_state: Option<bool>,
@@ -58,7 +60,15 @@ impl ProgramNode {
         }
         let run = RunState::Stopped;
         let state = ProgramState::default();
-        Ok(Self { handle: None, run, state, successor: None, cable, told_bridge_state: None })
+        Ok(Self {
+            handle: None,
+            run,
+            state,
+            successor: None,
+            awaits_successor: false,
+            cable,
+            told_bridge_state: None,
+        })
     }
 
     /// What it shows, or showed when it last ran.
@@ -109,6 +119,7 @@ impl ProgramNode {
             driver::spawn_session(link.limits(), program, session, kind, addresses, clock, report);
         self.handle = Some(handle);
         self.told_bridge_state = None;
+        self.awaits_successor = false;
         self.run = RunState::Running;
     }
 

@@ -90,6 +90,9 @@ pub fn reason(losses: &[&LostState], name: impl Fn(&str) -> String) -> String {
                 "{program} published without the retain flag (\"Retain\" was off), so its broker did not keep the last state."
             )
         }
+        LossReason::NotRetainedByClient => format!(
+            "Your client in the place of {program} published without the retain flag, so its broker did not keep the last state."
+        ),
         LossReason::NoPersistence(board) => {
             if losses.iter().any(|loss| loss.reason != losses[0].reason) {
                 let text = "The brokers had no persistence (\"Disk\" was off), so they forgot their retained \

@@ -52,6 +52,8 @@ pub enum LossReason {
     NeverSent,
     NotAcknowledged,
     NotRetained,
+    /// The same for a successor, to which the program's switch does not apply.
+    NotRetainedByClient,
     /// The broker of this board has ended since, and has no disk.
     NoPersistence(HostName),
     DiskErased(HostName),
@@ -116,6 +118,9 @@ struct Sensor<'a> {
 impl Sensor<'_> {
     /// The state that this sensor has lost, if any.
     fn loss(&self) -> Option<LostState> {
+        if let Some(successor) = self.snapshot.successor(&self.program.name) {
+            return self.loss_of_successor(successor.started_at?);
+        }
         match self.state.origin {
             _ if !self.program.run.is_alive() && self.state.unsent => self.unsent_click(),
             None => self.unsent_click().or_else(|| self.loss_without_state()),
@@ -123,6 +128,17 @@ impl Sensor<'_> {
             Some((Origin::Restored | Origin::Assumed, at)) => self.loss_at_restore(at),
             Some((Origin::Clicked | Origin::Measured | Origin::Live, _)) => None,
         }
+    }
+
+    /// The loss, if a successor has begun with another state than the last, which its broker did not retain.
+    fn loss_of_successor(&self, started_at: Duration) -> Option<LostState> {
+        let mut changes = self.changes();
+        let (first, last) = (changes.next()?, changes.next()?);
+        if first.at < started_at || last.at >= started_at || words(first) == words(last) {
+            return None;
+        }
+        let reason = self.why_not_retained(started_at)?;
+        Some(self.lost(words(last), Some(last.at), Some(words(first)), reason))
     }
 
     fn can_show(&self, words: &str) -> bool {

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use twinboard_messaging::program::{SensorName, SensorState};
+use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use crate::verdict::Client;
 use crate::world::history::ChangeKind;
@@ -78,6 +78,11 @@ impl Tile<'_> {
         self.viewer.run == RunState::Running
             && self.truth.state.is_some()
             && !are_equal(self.shown, self.truth)
+    }
+
+    /// Whether the viewer is a client of the user, and the lab knows this state from what that has published.
+    pub fn is_published_by_viewer(&self) -> bool {
+        matches!(self.shown.origin, Some((Origin::Measured, _)))
     }
 
     /// Whether it shows this sensor of this program.

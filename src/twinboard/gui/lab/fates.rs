@@ -170,7 +170,8 @@ impl Lab {
         }
         // Find a wrong tile whose owner, the program with the sensor, can publish again on the
         // tile's topic, and to whose broker the bridges would forward that message.
-        let owner = cx.tiles().iter().filter(|tile| tile.is_wrong()).find_map(|tile| {
+        let wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
+        let owner = wrong.filter(|tile| !tile.is_published_by_viewer()).find_map(|tile| {
             let owner = tile.owner.program().filter(|owner| owner.setup.can("republish"))?;
             let topic = tile
                 .shown

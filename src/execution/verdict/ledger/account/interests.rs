@@ -33,6 +33,7 @@ impl Ledger {
             return None;
         }
         let by_session = Identity::Session(SessionKey::clone(&connection.session));
+        let id = connection.session.client.clone();
         Some(match &connection.ends.dialer {
             Endpoint::Program(name) if self.system.subscribers.contains_key(name) => {
                 (Identity::Program(name.clone()), SubscriberName::Program(name.clone()))
@@ -41,7 +42,10 @@ impl Ledger {
             _ if connection.connect.client_id.as_str().is_empty() => {
                 (by_session, SubscriberName::WithoutId)
             }
-            _ => (by_session, SubscriberName::Client(connection.session.client.clone())),
+            _ if self.system.subscribers.values().any(|program| program.client == id) => {
+                (by_session, SubscriberName::Twin(id))
+            }
+            _ => (by_session, SubscriberName::Client(id)),
         })
     }
 

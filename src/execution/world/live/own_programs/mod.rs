@@ -87,7 +87,12 @@ impl World {
         let connection = match &entry.event {
             Event::Packet(packet) => &packet.connection,
             Event::ConnectionEnded { connection, .. } => connection,
-            _ => return,
+            event => {
+                if let Some(Fact::ClosedByClient { connection }) = event.fact() {
+                    self.observe_closing(connection);
+                }
+                return;
+            }
         };
         let program = match &connection.dialer {
             Endpoint::Program(program) => program,

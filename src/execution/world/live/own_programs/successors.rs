@@ -20,6 +20,10 @@ use crate::world::live::host::LiveNode;
 pub(crate) struct FollowedSuccessor {
     connection: u64,
     mirror: Mirror,
+    /// See [`Successor::started_at`].
+    started_at: Option<Duration>,
+    /// Whether the client itself has ended the connection, as it does when its process ends.
+    has_left: bool,
 }
 
 impl FollowedSuccessor {
@@ -29,6 +33,8 @@ impl FollowedSuccessor {
 
     /// Follows a PUBLISH of its connection. Returns the changes of its sensors.
     fn observe(&mut self, at: Duration, event: &PacketEvent) -> Vec<program::Event> {
+        self.has_left |= event.direction == Direction::Out
+            && matches!(event.packet(), Some(Packet::Disconnect(_)));
         let (Some(publish), Some(topic)) = (event.publish(), event.topic()) else {
             return Vec::new();
         };
@@ -70,6 +76,16 @@ impl World {
         }
     }
 
+    /// Notes that a client has closed its end of a connection.
+    pub(super) fn observe_closing(&mut self, connection: u64) {
+        if let Some(&index) = self.successors.get(&connection)
+            && let LiveNode::Program(node) = self.node_mut(index)
+            && let Some(successor) = &mut node.successor
+        {
+            successor.has_left = true;
+        }
+    }
+
     /// Records for each built-in program whether a successor has come or gone.
     pub(in crate::world::live) fn follow_successors(&mut self, at: Duration) {
         let system = self.system.clone();
@@ -83,12 +99,14 @@ impl World {
             }
             if let Some(earlier) = node.successor.take() {
                 earlier.leave_states_to(&mut node.state);
+                node.awaits_successor = !earlier.has_left && !node.run.is_alive();
             }
+            let started_at = if node.awaits_successor { None } else { Some(at) };
             node.successor = connection.map(|connection| {
                 let mut mirror = Mirror::in_place_of(&program.setup);
                 // No view says whether the session of a successor was resumed.
                 mirror.handle(at, Input::Connected { session_present: false });
-                FollowedSuccessor { connection, mirror }
+                FollowedSuccessor { connection, mirror, started_at, has_left: false }
             });
             self.add(at, Fact::Successor { program: name.clone(), connection }.into());
         }
@@ -119,7 +137,9 @@ impl World {
     ) -> impl Iterator<Item = (NodeName, Successor)> {
         self.system.programs().filter_map(|(index, name, program)| {
             let client = self.find_successor(index, program)?.clone();
-            Some((name.clone(), Successor { client, built_in: self.node(index).run().clone() }))
+            let LiveNode::Program(node) = self.node(index) else { return None };
+            let started_at = node.successor.as_ref().and_then(|successor| successor.started_at);
+            Some((name.clone(), Successor { client, built_in: node.run.clone(), started_at }))
         })
     }
 }
