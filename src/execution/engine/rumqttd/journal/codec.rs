@@ -18,7 +18,7 @@ use bytes::BytesMut;
 use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::{self, Error, Packet as RouterPacket, Protocol, SubscribeReasonCode};
 use twinboard_configuration::conf::rumqttd::{MAX_PACKET_BYTES, check_connect, check_packet};
-use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
+use twinboard_messaging::mqtt::packet::{Connect, FilterAck, ProtocolLevel};
 use twinboard_messaging::mqtt::{Packet, QoS, codec};
 
 use super::state::ConnectionKey;
@@ -41,17 +41,12 @@ struct Client {
     batch: Option<VecDeque<RouterPacket>>,
     /// The packets for the client, until the next write after their commit.
     outbox: BytesMut,
-    /// Who has sent each PINGREQ that the router has not answered yet.
-    pings: VecDeque<Pinger>,
+    /// What the client gets in place of the router's answer to each PINGREQ. So these packets keep
+    /// their order with the SUBACK packets.
+    pings: VecDeque<Option<Packet>>,
     /// The right answers to the SUBSCRIBE packets that have no SUBACK yet.
     grants: VecDeque<Vec<SubscribeReasonCode>>,
     must_close: bool,
-}
-
-#[derive(PartialEq)]
-enum Pinger {
-    Client,
-    Journal,
 }
 
 impl JournalCodec {
@@ -171,7 +166,7 @@ impl Client {
             return Err(CLOSE);
         }
         if !self.outbox.is_empty() && self.pings.is_empty() {
-            batch.push_back(self.ping(Pinger::Journal));
+            batch.push_back(self.ping(None));
         }
         Ok(batch)
     }
@@ -187,7 +182,7 @@ impl Client {
     }
 
     /// Returns what the router must get of a client's packet.
-    fn follow_client(&mut self, journal: &Journal, packet: &Packet) -> Option<RouterPacket> {
+    fn follow_client(&mut self, journal: &Journal, packet: &Packet) -> Vec<RouterPacket> {
         let answer = journal.state.lock().receive(&self.key, packet);
         if let Some(answer) = answer {
             codec::write(&answer, ProtocolLevel::V311, &mut self.outbox);
@@ -200,46 +195,51 @@ impl Client {
         match packet {
             Packet::Subscribe(request) => {
                 let filters = request.filters.iter().map(|(filter, _)| filter);
-                Some(link::subscription(request.id.get(), filters))
+                vec![link::subscription(request.id.get(), filters)]
             }
+            // The router would answer once for each filter that it knows.
             Packet::Unsubscribe(request) => {
-                let filters = request.filters.iter().map(ToString::to_string).collect();
-                let request = protocol::Unsubscribe { pkid: request.id.get(), filters };
-                Some(RouterPacket::Unsubscribe(request, None))
+                let mut unused: Vec<_> = request.filters.iter().collect();
+                unused.retain(|filter| !journal.state.lock().needs_at_router(&self.key, filter));
+                let answer = Packet::UnsubAck(FilterAck::new(request.id, Vec::new()));
+                link::unsubscription(&unused).into_iter().chain([self.ping(Some(answer))]).collect()
             }
-            Packet::PingReq => Some(self.ping(Pinger::Client)),
+            Packet::PingReq => vec![self.ping(Some(Packet::PingResp))],
             // If the router got it, both router and server would end the connection, and the second
             // of them could hit another one.
             Packet::Disconnect(_) => {
                 self.must_close = true;
-                None
+                Vec::new()
             }
-            _ => None,
+            _ => Vec::new(),
         }
     }
 
     fn follow_router(&mut self, journal: &Journal, mut packet: RouterPacket) -> Result<(), Error> {
         if let RouterPacket::Publish(publish, properties) = packet {
-            let is_copy = publish.retain;
-            let accepted = link::read_forward(publish, &properties.unwrap_or_default())
+            let id = link::read_id(&properties.unwrap_or_default())
                 .expect("the router has all its messages from the journal");
             let mut state = journal.state.lock();
-            if is_copy {
+            if publish.retain {
                 state.forwarded_retained(&self.key);
             } else {
-                state.forwarded(&self.key, &accepted);
+                state.forwarded(&self.key, id);
             }
             return Ok(());
         }
-        if matches!(packet, RouterPacket::PingResp(_))
-            && self.pings.pop_front() == Some(Pinger::Journal)
-        {
-            return Ok(());
-        }
-        if let RouterPacket::SubAck(answer, _) = &mut packet
-            && let Some(grants) = self.grants.pop_front()
-        {
-            answer.return_codes = grants;
+        match &mut packet {
+            RouterPacket::PingResp(_) => {
+                if let Some(answer) = self.pings.pop_front().flatten() {
+                    codec::write(&answer, ProtocolLevel::V311, &mut self.outbox);
+                }
+                return Ok(());
+            }
+            RouterPacket::UnsubAck(..) => return Ok(()),
+            RouterPacket::SubAck(answer, _) if answer.pkid == link::OWN_REQUEST => return Ok(()),
+            RouterPacket::SubAck(answer, _) => {
+                answer.return_codes = self.grants.pop_front().unwrap_or_default();
+            }
+            _ => {}
         }
         V4.write(packet, &mut self.outbox).map(drop)
     }
@@ -255,8 +255,8 @@ impl Client {
         }
     }
 
-    fn ping(&mut self, pinger: Pinger) -> RouterPacket {
-        self.pings.push_back(pinger);
+    fn ping(&mut self, answer: Option<Packet>) -> RouterPacket {
+        self.pings.push_back(answer);
         RouterPacket::PingReq(protocol::PingReq)
     }
 }

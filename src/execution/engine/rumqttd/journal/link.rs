@@ -2,27 +2,29 @@
 //!
 //! Every message takes this way, and not that of its publisher's connection. So the router gets all
 //! that is saved, in the order of the disk, even if that connection has just closed. The router
-//! keeps user properties, which carry what it would forget of a message.
+//! keeps user properties, one of which carries the id of a message.
 
 use std::fmt::Display;
 use std::io;
-use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use rumqttd::local::{LinkRx, LinkTx};
 use rumqttd::protocol::{
     self, Disconnect, DisconnectReasonCode, Packet, PingReq, Publish, PublishProperties,
-    RetainForwardRule, Subscribe,
+    RetainForwardRule, Subscribe, Unsubscribe,
 };
 use twinboard_messaging::broker::MessageId;
-use twinboard_messaging::mqtt::{ClientId, Filter, Message, QoS, Topic};
+use twinboard_messaging::mqtt::{ClientId, Filter};
 
 use super::records::Accepted;
 
 /// No client can take this connection over, because MQTT forbids the null character.
 const CLIENT_ID: &str = "\0journal";
 const PROPERTY: &str = "journal";
+/// The packet id of the requests that the journal adds to those of a client. No client can use it.
+/// [MQTT-2.3.1-1]
+pub(super) const OWN_REQUEST: u16 = 0;
 
 /// Connects to the router with a client id, and says whether the session is clean. This is a
 /// function because the type of the router's channel is private.
@@ -107,10 +109,17 @@ impl RouterLink {
     }
 }
 
+/// The filter that the router has for a subscription: a shared one has no group there. `None` if it
+/// begins with `$`, because no such filter matches in rumqttd.
+pub(super) fn router_filter(filter: &Filter) -> Option<String> {
+    let path = filter.levels().collect::<Vec<_>>().join("/");
+    if path.starts_with('$') { None } else { Some(path) }
+}
+
 /// A SUBSCRIBE for the router, which leaves the handshakes to the journal.
 pub(super) fn subscription<'a>(pkid: u16, filters: impl IntoIterator<Item = &'a Filter>) -> Packet {
-    let filters = filters.into_iter().map(|filter| protocol::Filter {
-        path: filter.as_str().to_owned(),
+    let filters = filters.into_iter().filter_map(router_filter).map(|path| protocol::Filter {
+        path,
         qos: protocol::QoS::AtMostOnce,
         nolocal: false,
         preserve_retain: false,
@@ -119,24 +128,25 @@ pub(super) fn subscription<'a>(pkid: u16, filters: impl IntoIterator<Item = &'a 
     Packet::Subscribe(Subscribe { pkid, filters: filters.collect() }, None)
 }
 
-fn to_packet(Accepted { id, message, publisher }: &Accepted) -> Packet {
+/// The packets that end these subscriptions at the router. It would ignore the UNSUBSCRIBE for a
+/// filter of an earlier connection, so a SUBSCRIBE comes first. [rumqttd 0.20, `router/routing.rs`]
+pub(super) fn unsubscription(filters: &[&Filter]) -> [Packet; 2] {
+    let paths = filters.iter().copied().filter_map(router_filter).collect();
+    [
+        subscription(OWN_REQUEST, filters.iter().copied()),
+        Packet::Unsubscribe(Unsubscribe { pkid: OWN_REQUEST, filters: paths }, None),
+    ]
+}
+
+fn to_packet(Accepted { id, message, .. }: &Accepted) -> Packet {
     let topic = Bytes::copy_from_slice(message.topic.as_str().as_bytes());
-    let publisher = publisher.as_ref().map_or("", ClientId::as_str);
-    let facts = format!("{} {} {} {publisher}", id.0, message.qos.level(), message.retain);
-    let user_properties = vec![(PROPERTY.to_owned(), facts)];
+    let user_properties = vec![(PROPERTY.to_owned(), id.0.to_string())];
     let properties = PublishProperties { user_properties, ..PublishProperties::default() };
     Packet::Publish(Publish::new(topic, message.payload.clone(), message.retain), Some(properties))
 }
 
-/// The message in a PUBLISH of the router, as [`to_packet`] has written it.
-pub(super) fn read_forward(publish: Publish, properties: &PublishProperties) -> Option<Accepted> {
-    let (_, facts) = properties.user_properties.first()?;
-    let mut facts = facts.splitn(4, ' ');
-    let id = MessageId(facts.next()?.parse().ok()?);
-    let qos = QoS::from_level(facts.next()?.parse().ok()?)?;
-    let retain = facts.next()?.parse().ok()?;
-    let publisher = facts.next().filter(|id| !id.is_empty()).map(ClientId::new);
-    let topic = Topic::parse(str::from_utf8(&publish.topic).ok()?).ok()?;
-    let message = Arc::new(Message::new(topic, publish.payload, qos, retain));
-    Some(Accepted { id, message, publisher })
+/// The id of the message in a PUBLISH of the router, as [`to_packet`] has written it.
+pub(super) fn read_id(properties: &PublishProperties) -> Option<MessageId> {
+    let (_, id) = properties.user_properties.first()?;
+    id.parse().ok().map(MessageId)
 }

@@ -3,7 +3,8 @@
 //!
 //! rumqttd still accepts the connections, routes each message, and forwards the retained messages
 //! to a subscription. The journal saves sessions, queues and retained messages in a [`Store`], and does
-//! the handshakes of QoS 1 and 2. The router itself sees only QoS 0.
+//! the handshakes of QoS 1 and 2. It also chooses the members of shared subscriptions, and answers
+//! UNSUBSCRIBE, because rumqttd gets both wrong. The router sees only QoS 0, and no groups.
 //!
 //! ```text
 //! client --> rumqttd's server --> codec --> state --> Store: commit

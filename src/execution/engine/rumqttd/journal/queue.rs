@@ -243,6 +243,21 @@ impl Queue {
         }
     }
 
+    /// The deliveries of shared subscriptions that another member may get when this session ends.
+    /// One with QoS 2 must not move once it is sent. [MQTT-4.8.2-5]
+    pub(super) fn unclaimed_shares(&self) -> impl Iterator<Item = (&Filter, &Accepted)> {
+        self.deliveries().filter_map(|delivery| {
+            let group = delivery.filter.as_ref().filter(|filter| filter.group().is_some())?;
+            let is_claimed = delivery.was_sent && delivery.qos == QoS::ExactlyOnce;
+            if is_claimed { None } else { Some((group, &delivery.accepted)) }
+        })
+    }
+
+    /// Whether a new delivery would have to wait behind others.
+    pub(super) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     pub(super) fn len(&self) -> usize {
         self.open.len() + self.waiting.len()
     }

@@ -20,6 +20,8 @@ pub(super) struct Session {
     pub queue: Queue,
     pub connection: Option<Connection>,
     received: BTreeMap<PacketId, Digest>,
+    /// For each shared subscription, the number of the last turn that this member has had.
+    turns: BTreeMap<Filter, u64>,
 }
 
 #[derive(Debug)]
@@ -27,8 +29,6 @@ pub(super) struct Connection {
     pub number: u64,
     pub will: Option<Message>,
     has_bridge_flag: bool,
-    /// The filters of its SUBSCRIBE packets. rumqttd ignores an UNSUBSCRIBE for any other.
-    requested: BTreeSet<Filter>,
     /// The received packet ids of earlier connections that this one has not used.
     inherited_ids: BTreeSet<PacketId>,
     /// The packet id of its last new QoS 2 message.
@@ -44,6 +44,7 @@ impl Session {
             queue: Queue::new(if is_persistent { Some(client.clone()) } else { None }),
             connection: None,
             received: BTreeMap::new(),
+            turns: BTreeMap::new(),
         }
     }
 
@@ -90,7 +91,6 @@ impl Session {
             number,
             will: connect.will.as_ref().map(|will| will.message.clone()),
             has_bridge_flag: connect.bridge,
-            requested: BTreeSet::new(),
             inherited_ids: self.received.keys().copied().collect(),
             last_new_id: None,
         });
@@ -120,8 +120,7 @@ impl Session {
     }
 
     fn add_subscription(&mut self, filter: &Filter, qos: QoS, records: &mut Records) {
-        let Some(connection) = &mut self.connection else { return };
-        connection.requested.insert(filter.clone());
+        let Some(connection) = &self.connection else { return };
         let options = Subscription {
             qos,
             no_local: connection.has_bridge_flag,
@@ -135,39 +134,61 @@ impl Session {
     }
 
     pub(super) fn unsubscribe(&mut self, filter: &Filter, records: &mut Records) {
-        if self.connection.as_mut().is_some_and(|connection| connection.requested.remove(filter)) {
-            self.subscriptions.remove(filter);
+        self.turns.remove(filter);
+        if self.subscriptions.remove(filter).is_some() {
             self.save(records, |client| Record::Unsubscribe { client, filter: filter.clone() });
         }
     }
 
-    /// The matching subscription with the highest QoS. [MQTT-3.3.5-1]
+    /// Whether a subscription has the same levels as this filter. The router has one for all those.
+    pub(super) fn has_levels_of(&self, filter: &Filter) -> bool {
+        self.subscriptions.keys().any(|own| own.levels().eq(filter.levels()))
+    }
+
+    /// The matching subscription with the highest QoS that is not shared. [MQTT-3.3.5-1]
     fn subscription_for(&self, topic: &Topic) -> Option<(&Filter, &Subscription)> {
-        let matching = self.subscriptions.iter().filter(|(filter, _)| filter.matches(topic));
-        matching.max_by_key(|(_, options)| options.qos)
+        let own = self.subscriptions.iter().filter(|(filter, _)| filter.group().is_none());
+        own.filter(|(filter, _)| filter.matches(topic)).max_by_key(|(_, options)| options.qos)
     }
 
-    /// Whether a message on this topic is queued as soon as the broker accepts it. Only the router
-    /// decides what the member of a shared subscription gets.
-    pub(super) fn is_owed(&self, topic: &Topic) -> bool {
-        let is_own_match = |filter: &Filter| filter.group().is_none() && filter.matches(topic);
-        self.subscriptions.keys().any(is_own_match)
-    }
-
-    /// Queues a message, unless it is a bridge's own. `is_copy` says that it is a retained message
-    /// for a new subscription.
+    /// Queues a message if a subscription that is not shared matches it, unless it is a bridge's
+    /// own. `is_copy` says that it is a retained message for a new subscription.
     pub(super) fn enqueue(&mut self, accepted: &Accepted, is_copy: bool, records: &mut Records) {
-        let message = &accepted.message;
-        let Some((filter, options)) = self.subscription_for(&message.topic) else { return };
+        let Some((filter, options)) = self.subscription_for(&accepted.message.topic) else {
+            return;
+        };
         if options.no_local && !is_copy && accepted.publisher.as_ref() == Some(&self.client) {
             return;
         }
+        self.push(accepted, filter.clone(), is_copy, records);
+    }
+
+    /// Of the members of a group, the one with the lowest rank gets the next message: they take
+    /// turns, but those that are connected and have room come first.
+    pub(super) fn rank_in(&self, group: &Filter) -> impl Ord + use<> {
+        (self.connection.is_none(), self.queue.has_waiting(), self.turns.get(group).copied())
+    }
+
+    /// Queues a message of a shared subscription that this session has.
+    pub(super) fn take_turn(
+        &mut self,
+        group: &Filter,
+        turn: u64,
+        accepted: &Accepted,
+        records: &mut Records,
+    ) {
+        self.turns.insert(group.clone(), turn);
+        self.push(accepted, group.clone(), false, records);
+    }
+
+    fn push(&mut self, accepted: &Accepted, filter: Filter, is_copy: bool, records: &mut Records) {
+        let options = self.subscriptions[&filter];
         let delivery = Delivery {
             accepted: accepted.clone(),
-            qos: message.qos.min(options.qos),
-            retain: is_copy || (message.retain && options.retain_as_published),
+            qos: accepted.message.qos.min(options.qos),
+            retain: is_copy || (accepted.message.retain && options.retain_as_published),
             stage: Stage::Queued,
-            filter: Some(filter.clone()),
+            filter: Some(filter),
             was_sent: false,
         };
         self.queue.push(delivery, records);

@@ -1,12 +1,12 @@
 //! The core of the journal: what each packet does to the sessions and the retained messages. It
 //! does no I/O. Its caller must save the [`Changes`] before it sends any packet that it has got here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use twinboard_messaging::broker::{MessageId, Record, StoredState};
 use twinboard_messaging::mqtt::packet::Connect;
-use twinboard_messaging::mqtt::{ClientId, Message, Packet, QoS, Topic};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
 
 use super::records::{Accepted, Records};
 use super::session::Session;
@@ -32,10 +32,10 @@ pub(super) struct State {
     retained: BTreeMap<Topic, Accepted>,
     records: Records,
     unrouted: Vec<Accepted>,
-    /// All messages up to this one are from earlier starts.
-    last_restored: MessageId,
     last_message: MessageId,
     last_connection: u64,
+    /// Counts the messages that were given to members of groups.
+    last_turn: u64,
     /// For each topic, the last message that has changed its retained one (`true`), and the last
     /// other one, until the lab has them.
     last_messages: BTreeMap<(Topic, bool), Accepted>,
@@ -64,15 +64,14 @@ impl State {
             .retained
             .iter()
             .map(|(topic, retained)| (topic.clone(), Accepted::restore(stored, retained.id)));
-        let last_restored = MessageId::first(stored.role.start_count);
         Self {
             sessions: sessions.collect(),
             retained: retained.collect(),
             records: Records::restore(stored),
             unrouted: Vec::new(),
-            last_restored,
-            last_message: last_restored,
+            last_message: MessageId::first(stored.role.start_count),
             last_connection: 0,
+            last_turn: 0,
             last_messages: BTreeMap::new(),
             has_changed: true,
             is_change_reported: false,
@@ -116,10 +115,31 @@ impl State {
         if let Some(will) = connection.will {
             self.accept(will, client);
         }
-        match self.sessions.get_mut(client) {
+        if let Some(session) = self.sessions.get_mut(client).filter(|it| it.is_persistent) {
             // The router does not repeat what it has forwarded to this connection in vain.
-            Some(session) if session.is_persistent => session.queue.allow_up_to(self.last_message),
-            _ => drop(self.sessions.remove(client)),
+            session.queue.allow_up_to(self.last_message);
+        } else if let Some(ended) = self.sessions.remove(client) {
+            self.pass_on_shares(&ended);
+        }
+    }
+
+    /// Gives the other members of its groups what an ended session has not taken.
+    fn pass_on_shares(&mut self, ended: &Session) {
+        for (group, accepted) in ended.queue.unclaimed_shares() {
+            self.share(group, accepted);
+            // Only a forward of the router makes a connection send. This one changes no retained
+            // message, and no client gets it.
+            let signal = Message::new(accepted.message.topic.clone(), "-", QoS::AtMostOnce, false);
+            self.unrouted.push(Accepted { message: Arc::new(signal), ..accepted.clone() });
+        }
+    }
+
+    /// Queues a message for one member of a group, if it has any.
+    fn share(&mut self, group: &Filter, accepted: &Accepted) {
+        let members = self.sessions.values_mut().filter(|it| it.subscriptions.contains_key(group));
+        if let Some(member) = members.min_by_key(|member| member.rank_in(group)) {
+            self.last_turn += 1;
+            member.take_turn(group, self.last_turn, accepted, &mut self.records);
         }
     }
 
@@ -169,7 +189,15 @@ impl State {
             Packet::PubAck(ack) | Packet::PubComp(ack) => {
                 session.queue.acknowledge(ack.id, packet, records);
             }
-            Packet::Subscribe(request) => session.subscribe(request, &self.retained, records),
+            Packet::Subscribe(request) => {
+                // The router forwards no retained messages for a filter that it has for a group.
+                let filters = request.filters.iter().map(|(filter, _)| filter);
+                let mut new = filters.filter(|filter| !session.subscriptions.contains_key(filter));
+                if new.any(|filter| session.has_levels_of(filter)) {
+                    session.queue.allow_up_to(self.last_message);
+                }
+                session.subscribe(request, &self.retained, records);
+            }
             Packet::Unsubscribe(request) => {
                 for filter in &request.filters {
                     session.unsubscribe(filter, records);
@@ -197,8 +225,14 @@ impl State {
         if changes_retained {
             self.retain(&accepted);
         }
-        for session in self.sessions.values_mut().filter(|session| session.is_owed(&topic)) {
+        let mut groups = BTreeSet::new();
+        for session in self.sessions.values_mut() {
             session.enqueue(&accepted, false, &mut self.records);
+            let shared = session.subscriptions.keys().filter(|filter| filter.group().is_some());
+            groups.extend(shared.filter(|filter| filter.matches(&topic)).cloned());
+        }
+        for group in &groups {
+            self.share(group, &accepted);
         }
         self.last_messages.insert((topic, changes_retained), accepted.clone());
         self.unrouted.push(accepted);
@@ -220,14 +254,15 @@ impl State {
         }
     }
 
+    /// Whether the router must keep this filter for a connection, because a subscription needs it.
+    pub(super) fn needs_at_router(&mut self, key: &ConnectionKey, filter: &Filter) -> bool {
+        session_of(&mut self.sessions, key).is_some_and(|session| session.has_levels_of(filter))
+    }
+
     /// The router has forwarded a live message to a connection.
-    pub(super) fn forwarded(&mut self, key: &ConnectionKey, accepted: &Accepted) {
+    pub(super) fn forwarded(&mut self, key: &ConnectionKey, id: MessageId) {
         let Some(session) = session_of(&mut self.sessions, key) else { return };
-        // An older message has only been given to the router so that it retains it.
-        if !session.is_owed(&accepted.message.topic) && accepted.id > self.last_restored {
-            session.enqueue(accepted, false, &mut self.records);
-        }
-        session.queue.allow_up_to(accepted.id);
+        session.queue.allow_up_to(id);
         self.has_changed = true;
     }
 

@@ -79,7 +79,7 @@ impl Bench {
     fn forward(&mut self, key: &ConnectionKey) -> Vec<Packet> {
         self.commit();
         for accepted in self.routed.drain(..) {
-            self.state.forwarded(key, &accepted);
+            self.state.forwarded(key, accepted.id);
         }
         let packets = std::iter::from_fn(|| self.state.next_packet(key)).collect();
         self.commit();
