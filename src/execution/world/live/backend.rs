@@ -126,7 +126,6 @@ impl WorldBackend for World {
             reports,
             program_path,
             rumqttd: self.rumqttd,
-            relay_memory: &self.relay_memory,
             nats_nodes,
             folder,
             has_one_client,
@@ -497,7 +496,6 @@ impl World {
     /// Removes what belongs to the old state, and records its last reports before new ones come.
     pub(super) fn forget_old_state(&mut self) {
         self.ran_built_in.clear();
-        self.relay_memory.clear();
         self.archived_states = self.data.archived_states();
         self.last_states = LastStatesFile::open(&self.data, self.clock.now());
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {

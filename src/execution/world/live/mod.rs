@@ -250,7 +250,6 @@ struct WorldContext<'a> {
     reports: &'a ReportSender,
     program_path: &'a Path,
     rumqttd: rumqttd::Purpose,
-    relay_memory: &'a rumqttd_relay::RelayMemory,
     nats_nodes: &'a BTreeMap<HostName, broker::NatsNode>,
     folder: &'a Path,
     has_one_client: bool,
@@ -312,7 +311,6 @@ struct World {
     breaches: Vec<Breach>,
     program_path: PathBuf,
     rumqttd: rumqttd::Purpose,
-    relay_memory: rumqttd_relay::RelayMemory,
     /// Read only when they may have changed, not for each snapshot.
     archived_states: Vec<PathBuf>,
     /// Saves what the sensors show, so that the next start can name the states that it has lost.
@@ -372,7 +370,6 @@ impl World {
             breaches: Vec::new(),
             program_path,
             rumqttd: lab.rumqttd,
-            relay_memory: rumqttd_relay::RelayMemory::default(),
             archived_states: data.archived_states(),
             last_states: LastStatesFile::open(&data, clock.now()),
             data,

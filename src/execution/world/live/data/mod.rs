@@ -5,6 +5,7 @@
 //! ```text
 //! state/<board>/broker.db          the state of a native broker
 //! state/<board>/<engine>/…         the state of another engine, in its own format
+//! state/<board>/relays.json        what the relays of its bridges have subscribed to
 //! state/.sensors.json              what the sensors showed last, to name those that a start has lost
 //! state/.added-boards.json         the boards that were added since the last save
 //! aside/<day and time>/…           a state that a fresh start archived
@@ -168,6 +169,11 @@ impl Data {
     /// The folder of a board's broker of another engine.
     pub fn engine(&self, board: &HostName, engine: &str) -> PathBuf {
         self.state().join(folder_name(board.as_str())).join(engine)
+    }
+
+    /// The file in which the relays of a board remember their subscriptions.
+    pub(super) fn relays(&self, board: &HostName) -> PathBuf {
+        self.state().join(folder_name(board.as_str())).join("relays.json")
     }
 
     /// The file with the last states of the sensors. No board can have its name.

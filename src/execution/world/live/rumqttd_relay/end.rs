@@ -1,6 +1,7 @@
 //! One end of a [relay](super). An [`End`] makes the CONNECT and the SUBSCRIBE of one client from
 //! the bridge's settings, and remembers across connections what its broker has answered.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
@@ -12,6 +13,8 @@ use twinboard_messaging::mqtt::packet::{
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
 use twinboard_messaging::net::{QueryClient, RetainedQuery};
 use twinboard_messaging::program::driver::{describe_io, describe_refusal};
+
+use super::memory::Progress;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerKind {
@@ -35,11 +38,7 @@ pub(super) struct End {
     pub kind: BrokerKind,
     /// Its `max_inflight_messages`.
     pub max_inflight: u16,
-    /// Whether the other broker has begun a new session, and has not got this one's retained
-    /// messages since.
-    pub owes_retained: bool,
-    /// Whether this broker's present session has had its SUBACK.
-    pub is_subscribed: bool,
+    pub progress: Progress,
     /// The filters of the SUBSCRIBE that has no SUBACK yet.
     requested: Vec<(Filter, QoS)>,
     /// The filters that the last SUBACK has refused.
@@ -63,8 +62,7 @@ impl End {
                 || Limits::default().max_inflight_messages,
                 |broker| broker.settings.limits.max_inflight_messages,
             ),
-            owes_retained: false,
-            is_subscribed: false,
+            progress: Progress::default(),
             requested: Vec::new(),
             refused: Vec::new(),
             takes_flag: true,
@@ -111,7 +109,9 @@ impl End {
             };
             match answer.reason {
                 Reason::Success => {
-                    self.is_subscribed &= answer.session_present;
+                    if !answer.session_present {
+                        self.progress.granted.clear();
+                    }
                     self.requested.clear();
                     return Ok((socket, !answer.session_present));
                 }
@@ -128,15 +128,34 @@ impl End {
             .map(|(_, rule)| (rule.filter(self.way).clone(), rule.qos()))
     }
 
-    /// The SUBSCRIBE for all rules; none if no rule takes messages from this broker.
-    pub(super) fn subscribe(&mut self, bridge: &BridgeSettings) -> Option<Packet> {
-        self.request(self.filters(bridge).collect())
+    /// The other broker has begun a new session, so it needs all retained messages of this one.
+    pub(super) fn owe_all_retained(&mut self, bridge: &BridgeSettings) {
+        self.progress.owed = self.filters(bridge).map(|(filter, _)| filter).collect();
+    }
+
+    /// The SUBSCRIBE for the filters that the session lacks, and for those that `is_wanted_again`;
+    /// none if there are none. Any other filter would bring its retained messages once more.
+    pub(super) fn subscribe(
+        &mut self,
+        bridge: &BridgeSettings,
+        is_wanted_again: impl Fn(&Filter) -> bool,
+    ) -> Option<Packet> {
+        // Of two rules with one filter, the later one sets the QoS.
+        let wanted: BTreeMap<_, _> = self.filters(bridge).collect();
+        let missing = self.filters(bridge).filter(|(filter, _)| {
+            self.progress.granted.get(filter) != wanted.get(filter) || is_wanted_again(filter)
+        });
+        self.request(missing.collect())
+    }
+
+    pub(super) fn awaits_suback(&self) -> bool {
+        !self.requested.is_empty()
     }
 
     /// The SUBSCRIBE for the filters that the broker has refused; none if there are none, or a
     /// SUBACK is still missing.
     pub(super) fn subscribe_again(&mut self) -> Option<Packet> {
-        if !self.requested.is_empty() {
+        if self.awaits_suback() {
             return None;
         }
         self.request(self.refused.clone())
@@ -159,7 +178,6 @@ impl End {
     /// Follows a SUBACK. Returns a sentence for each filter that is refused for the first time, or
     /// granted at last.
     pub(super) fn subscribed(&mut self, answers: &FilterAck) -> Vec<String> {
-        self.is_subscribed = true;
         let broker = if self.way == Direction::Out { "local" } else { "remote" };
         let refused_before = std::mem::take(&mut self.refused);
         let mut news = Vec::new();
@@ -175,19 +193,22 @@ impl End {
                 (true, true) | (false, false) => {}
             }
             if reason.is_error() {
+                self.progress.granted.remove(filter);
                 self.refused.push(request);
+            } else {
+                self.progress.granted.insert(request.0, request.1);
             }
         }
         news
     }
 
-    /// Reads the retained messages of all rules on a second connection. Also returns the filters
+    /// Reads the owed retained messages on a second connection. Also returns the filters
     /// that may have more.
     pub(super) async fn retained(
         &self,
         bridge: &BridgeSettings,
     ) -> Result<(Vec<Publish>, Vec<Filter>), String> {
-        let filters = self.filters(bridge).map(|(filter, _)| filter).collect();
+        let filters = self.progress.owed.iter().cloned().collect();
         let query = RetainedQuery::on_behalf_of(self.client(bridge), filters);
         let answers =
             query.ask(self.address).await.map_err(|error| describe_io(&error, self.address))?;

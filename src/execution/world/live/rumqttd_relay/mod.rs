@@ -6,7 +6,7 @@
 //! ```
 //!
 //! Only the connection to the remote broker has a cable, so the trace shows a relay as it shows a
-//! bridge. A relay runs as long as its local broker, and stores nothing: while it is not connected,
+//! bridge. A relay runs as long as its local broker, and stores no message: while it is not connected,
 //! the messages wait in its sessions at the two brokers.
 
 mod end;
@@ -22,14 +22,14 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use twinboard_configuration::system::{Broker, HostName};
+use twinboard_configuration::system::{Broker, HostName, Target};
 use twinboard_messaging::broker::inventory::{Inventory, Listed};
 use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
 use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use twinboard_messaging::mqtt::Direction;
 
 use self::end::End;
-pub(super) use self::memory::RelayMemory;
+use self::memory::RelayMemory;
 use self::task::Task;
 use super::WorldContext;
 use super::cables::DialledCable;
@@ -71,22 +71,28 @@ impl Relays {
         let LocalBroker { board, broker, address } = local;
         let mut relays = BTreeMap::new();
         let system = context.system;
-        for (index, bridge) in broker.settings.bridges.iter().enumerate() {
-            if !system.is_relay(broker, index) {
-                continue;
-            }
+        let bridges = broker.settings.bridges.iter().enumerate();
+        let relayed: Vec<_> =
+            bridges.filter(|(index, _)| system.is_relay(broker, *index)).collect();
+        let memory = RelayMemory::open(context.data.relays(board), |name| {
+            relayed.iter().any(|(_, bridge)| bridge.name == name)
+        });
+        for (index, bridge) in relayed {
             let Some(remote) = cables[index].addresses().next() else { continue };
-            let other = system.target_broker(&system.broker_at(&bridge.addresses[0]));
+            let target = system.broker_at(&bridge.addresses[0]);
+            let other = system.target_broker(&target);
             let mut ends = [
                 End::new(Direction::Out, address, Some(broker)),
                 End::new(Direction::In, remote, other),
             ];
-            let memory = context.relay_memory.clone();
-            memory.recall(bridge, &mut ends);
+            let sessions = describe_sessions(bridge, broker, &target, other);
+            [ends[0].progress, ends[1].progress] =
+                memory.recall(&bridge.name, sessions, &bridge.rules);
             let (sender, status) = watch::channel(first_status(bridge));
             let mut task = Task {
                 bridge: bridge.clone(),
                 ends,
+                memory: memory.clone(),
                 status: sender,
                 clock: context.clock,
                 log: logger(board, bridge, context),
@@ -96,10 +102,7 @@ impl Relays {
             let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
             context.reports.follow(status.clone());
             let (commands, receiver) = mpsc::unbounded_channel();
-            let task = thread.spawn(async move {
-                task.run(receiver).await;
-                memory.keep(task.bridge, task.ends);
-            });
+            let task = thread.spawn(async move { task.run(receiver).await });
             relays.insert(index, Relay { commands, status, task });
         }
         Self(relays)
@@ -176,6 +179,26 @@ pub(super) fn list_as_bridges(inventory: &mut Inventory, broker: &Broker) {
             true
         });
     }
+}
+
+/// Names the two sessions of a relay, and what decides the options of their subscriptions. Each
+/// engine has its own sessions.
+fn describe_sessions(
+    bridge: &BridgeSettings,
+    local: &Broker,
+    target: &Target,
+    remote: Option<&Broker>,
+) -> String {
+    let BridgeSettings { local_clientid, remote_clientid, try_private, .. } = bridge;
+    let place = match target {
+        Target::Node(name) => name.to_string(),
+        Target::Outside(address) => address.to_string(),
+    };
+    format!(
+        "{local_clientid} at {}, {remote_clientid} at {} of {place}, try_private {try_private}",
+        local.engine.name(),
+        remote.map_or("the broker", |broker| broker.engine.name())
+    )
 }
 
 fn first_status(bridge: &BridgeSettings) -> BridgeStatus {

@@ -17,6 +17,7 @@ use twinboard_messaging::net::{Clock, QueryClient};
 use twinboard_messaging::program::driver::describe_io;
 
 use super::end::End;
+use super::memory::RelayMemory;
 use super::retained::RetainedSync;
 use super::splice::Splice;
 use crate::trace::fact::RelayGap;
@@ -35,6 +36,7 @@ const NO_ANSWER: &str = "the broker does not answer";
 pub(super) struct Task {
     pub bridge: BridgeSettings,
     pub ends: [End; 2],
+    pub memory: RelayMemory,
     pub status: watch::Sender<BridgeStatus>,
     pub clock: Clock,
     /// Adds a line to the log of the local broker.
@@ -47,14 +49,11 @@ impl Task {
     /// Subscribes at the local broker, so that it queues messages even if the remote one cannot be
     /// reached.
     pub(super) async fn open_local_session(&mut self) -> Result<(), String> {
-        let (mut socket, is_new) = self.ends[LOCAL].connect(&self.bridge).await?;
-        self.ends[REMOTE].owes_retained |= is_new;
+        let (mut socket, _) = self.connect_to(LOCAL).await?;
         let end = &mut self.ends[LOCAL];
-        if !end.is_subscribed
-            && let Some(subscription) = end.subscribe(&self.bridge)
-        {
+        if let Some(subscription) = end.subscribe(&self.bridge, |_| false) {
             socket.queue(&subscription);
-            while !end.is_subscribed {
+            while end.awaits_suback() {
                 let packet =
                     socket.receive().await.map_err(|error| describe_io(&error, end.address))?;
                 if let Packet::SubAck(answers) = packet {
@@ -63,6 +62,7 @@ impl Task {
             }
         }
         end.notify(&mut socket, &self.bridge, false);
+        remember(&self.memory, &self.bridge, &self.ends);
         socket.disconnect().await;
         Ok(())
     }
@@ -136,11 +136,20 @@ impl Task {
 
     /// Returns the connections, and whether their sessions are new.
     async fn connect(&mut self) -> Result<([QueryClient; 2], [bool; 2]), String> {
-        let (remote, is_remote_new) = self.ends[REMOTE].connect(&self.bridge).await?;
-        self.ends[LOCAL].owes_retained |= is_remote_new;
-        let (local, is_local_new) = self.ends[LOCAL].connect(&self.bridge).await?;
-        self.ends[REMOTE].owes_retained |= is_local_new;
+        let (remote, is_remote_new) = self.connect_to(REMOTE).await?;
+        let (local, is_local_new) = self.connect_to(LOCAL).await?;
         Ok(([local, remote], [is_local_new, is_remote_new]))
+    }
+
+    /// Returns the connection to one broker, and whether its session is new.
+    async fn connect_to(&mut self, side: usize) -> Result<(QueryClient, bool), String> {
+        let (socket, is_new) = self.ends[side].connect(&self.bridge).await?;
+        if is_new {
+            let other = self.ends[side].way.opposite() as usize;
+            self.ends[other].owe_all_retained(&self.bridge);
+            remember(&self.memory, &self.bridge, &self.ends);
+        }
+        Ok((socket, is_new))
     }
 
     /// Passes packets between the two brokers until a connection fails. `is_new` says for each
@@ -150,7 +159,7 @@ impl Task {
         sockets: &mut [QueryClient; 2],
         is_new: [bool; 2],
     ) -> Result<Infallible, String> {
-        let Self { bridge, ends, status, log, report_gap, .. } = self;
+        let Self { bridge, ends, memory, status, log, report_gap, .. } = self;
         let mut splice = Splice::new(
             bridge,
             ends.each_ref().map(|end| end.kind),
@@ -190,8 +199,13 @@ impl Task {
             };
             let packet = packet.map_err(|error| describe_io(&error, ends[from].address))?;
             is_silent[from] = false;
+            let mut has_progressed = matches!(packet, Packet::SubAck(_));
             if let Packet::SubAck(answers) = &packet {
                 ends[from].subscribed(answers).into_iter().for_each(&*log);
+                // Any other broker than rumqttd answers with all its retained messages.
+                if !ends[from].kind.is_rumqttd() {
+                    ends[from].progress.owed.clear();
+                }
             }
             if let Some(request) = syncs[from].follow(&packet) {
                 sockets[from].queue(&request);
@@ -209,7 +223,7 @@ impl Task {
                     sockets[end.way as usize].queue(&answer);
                 }
                 // Retained messages cross only when they cannot overtake other messages.
-                if !end.is_subscribed || !splice.is_idle(end.way) {
+                if end.awaits_suback() || !splice.is_idle(end.way) {
                     continue;
                 }
                 let side = end.way as usize;
@@ -225,8 +239,12 @@ impl Task {
                         send_on(sockets, end.way, &Packet::Publish(publish), status);
                     }
                     syncs[side] = RetainedSync::Idle;
-                    end.owes_retained = false;
+                    end.progress.owed.clear();
+                    has_progressed = true;
                 }
+            }
+            if has_progressed {
+                remember(memory, bridge, ends);
             }
             splice.take_refusals().into_iter().map(RelayGap::Message).for_each(&*report_gap);
         }
@@ -235,6 +253,10 @@ impl Task {
     fn set_state(&self, state: BridgeState) {
         self.status.send_modify(|status| status.state = state);
     }
+}
+
+fn remember(memory: &RelayMemory, bridge: &BridgeSettings, ends: &[End; 2]) {
+    memory.keep(&bridge.name, ends.each_ref().map(|end| &end.progress));
 }
 
 /// A timer that ticks after each `period`, and not at once.
@@ -253,21 +275,26 @@ fn begin(
     is_new_session: bool,
 ) -> RetainedSync {
     end.notify(socket, bridge, true);
-    if end.is_subscribed && !end.owes_retained {
+    let owed = end.progress.owed.clone();
+    let Some(subscription) = end.subscribe(bridge, |filter| owed.contains(filter)) else {
+        return RetainedSync::Idle;
+    };
+    socket.queue(&subscription);
+    if !end.kind.is_rumqttd() {
         return RetainedSync::Idle;
     }
-    let Some(subscription) = end.subscribe(bridge) else { return RetainedSync::Idle };
-    socket.queue(&subscription);
-    end.is_subscribed = false;
-    let sync = match (end.kind.is_rumqttd(), end.owes_retained && !is_new_session) {
-        // Any other broker answers with all its retained messages.
-        (false, _) => RetainedSync::Idle,
-        // rumqttd sends no retained messages for a subscription that the session has already.
-        (true, true) => RetainedSync::NeedsQuery,
-        (true, false) => RetainedSync::AwaitsSubAck,
-    };
-    end.owes_retained = sync != RetainedSync::Idle;
-    sync
+    // rumqttd may send only some of the retained messages for a new subscription.
+    let filters = end.filters(bridge).map(|(filter, _)| filter);
+    let new: Vec<_> = filters.filter(|filter| !end.progress.granted.contains_key(filter)).collect();
+    end.progress.owed.extend(new);
+    if !owed.is_empty() && !is_new_session {
+        // It sends none for a subscription that the session has already.
+        RetainedSync::NeedsQuery
+    } else if end.progress.owed.is_empty() {
+        RetainedSync::Idle
+    } else {
+        RetainedSync::AwaitsSubAck
+    }
 }
 
 /// Sends a packet that goes in this direction, and counts its message.
@@ -358,7 +385,9 @@ mod tests {
             tokio::spawn(serve(listener, seen.clone()));
         }
         let (lines, mut log) = mpsc::unbounded_channel();
+        let folder = tempfile::tempdir().expect("a folder");
         let mut task = Task {
+            memory: RelayMemory::open(folder.path().join("relays.json"), |_| true),
             status: watch::Sender::new(super::super::first_status(&bridge)),
             bridge,
             ends: ends.try_into().expect("two ends"),
