@@ -149,6 +149,12 @@ pub enum RumqttdLimit {
     RelayMessage,
     /// A relay may not have got all retained messages.
     RelayRetained,
+    /// It has not answered an UNSUBSCRIBE exactly once.
+    UnsubscribeAnswers,
+    /// It may lose or repeat the messages of a shared subscription.
+    Group,
+    /// It has sent a message of a shared subscription again.
+    GroupRepeat,
 }
 
 impl RumqttdLimit {
@@ -503,6 +509,12 @@ impl Cause {
             Self::Rumqttd(
                 RumqttdLimit::Connect | RumqttdLimit::Subscribe | RumqttdLimit::Publish,
             ) => "change that in the client, or use the engine native or mosquitto",
+            Self::Rumqttd(
+                RumqttdLimit::Unsubscribe
+                | RumqttdLimit::UnsubscribeAnswers
+                | RumqttdLimit::Group
+                | RumqttdLimit::GroupRepeat,
+            ) => "write `persistence true` for Twinboard's journal, or use another engine",
             Self::Rumqttd(_) => "use the engine native or mosquitto",
             Self::CutHandshake => {
                 "use the engine native or mosquitto, or let Twinboard's journal do rumqttd's \

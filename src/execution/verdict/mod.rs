@@ -228,7 +228,7 @@ fn judge_deliveries(
             .push(hop_note(format!("{} dropped: {reason}", count_with_verb(count, "delivery"))));
     }
     verdict.add_notes(
-        ledger.sent_wills,
+        ledger,
         diagnoses.iter().any(|diagnosis| diagnosis.cause == Cause::RetainedCommand),
     );
     verdict.breaches.sort_by_key(|breach| breach.kind);
@@ -303,7 +303,8 @@ impl Verdict {
     /// Explains numbers that may look like a breach.
     /// `has_retained_command` says that a retained message has done harm, so that no note may call
     /// it harmless.
-    fn add_notes(&mut self, sent_wills: u64, has_retained_command: bool) {
+    fn add_notes(&mut self, ledger: &Ledger, has_retained_command: bool) {
+        let sent_wills = ledger.sent_wills;
         let Counts {
             waiting,
             stalled,
@@ -342,7 +343,11 @@ impl Verdict {
             (
                 unexplained.saturating_sub(sent_wills),
                 "message",
-                "delivered, but published before this trace began, or where it could not be seen",
+                if ledger.is_complete() {
+                    "delivered, but published before this trace began, or where it could not be seen"
+                } else {
+                    "delivered, but not found among the messages that the verdict remembers"
+                },
             ),
             (unjudged, "delivery", "not judged, because there were too many messages to remember"),
             (missed, "packet", "too fast to be recorded, so later packets are not judged"),

@@ -189,7 +189,7 @@ fn refusal_words(refusal: Refusal, broker: &str) -> Words {
             ("dropped", "The ACL does not allow its publisher to write this topic.".to_owned())
         }
         Refusal::Reported(reason) => ("refused", drop_reason(reason, "the client")),
-        Refusal::Code(reason) => ("refused", format!("Its answer: {reason}.")),
+        Refusal::Code(reason) => ("refused", format!("Its reason: {reason}.")),
         Refusal::Outdated => {
             ("ignored", "It retains this message already, or a newer one.".to_owned())
         }

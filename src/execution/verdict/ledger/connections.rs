@@ -130,11 +130,8 @@ impl Ledger {
         packet: &PublishPacket<'_>,
     ) {
         let delivery = sender.and_then(|end| self.sent_publish(&end.session, packet));
-        if let Some(end) = sender {
-            self.follow_rumqttd_delivery(&end.session, packet);
-        }
-
-        if let Some((message, _)) = delivery {
+        if let Some((message, index)) = delivery {
+            self.follow_rumqttd_delivery((message, index));
             Recorder::of(self).tag_with_message(packet.entry, message);
         }
         if sender.is_some() && packet.arrived {

@@ -164,7 +164,12 @@ impl Ledger {
         let parent = delivery.map(|(message, _)| message);
         let Lineage { original, visits, passes } =
             self.record_visit(from, topic, &publisher, parent);
-        let is_allowed = self.may(from, Action::Write, topic);
+        let refused = if self.may(from, Action::Write, topic) {
+            self.refusal_by_rumqttd(&from.broker, topic, publish)
+        } else {
+            Some(Reason::NotAuthorized)
+        };
+        let is_allowed = refused.is_none();
         let deliveries =
             if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
         if is_allowed {
@@ -207,7 +212,7 @@ impl Ledger {
             original,
             visits,
             returns: BTreeMap::new(),
-            refused: if is_allowed { None } else { Some(Reason::NotAuthorized) },
+            refused,
             deliveries,
         });
         while let Some(oldest) = self.messages.next_to_evict() {

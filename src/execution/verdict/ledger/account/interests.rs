@@ -349,6 +349,10 @@ impl Ledger {
     ) -> Option<JourneyKey> {
         self.book.reaches.invalidate();
         self.wake_items(|_, waiting| waiting == id);
+        // What a group has missed can be found only while it has its members.
+        if filters.iter().any(|filter| filter.group().is_some()) {
+            self.settle_all();
+        }
         let items = &self.book.items;
         let is_awaited = |key: &JourneyKey| items.get(*key).is_some_and(|it| it.is_awaited_by(id));
         let awaited: Vec<_> = items.open().filter(is_awaited).collect();

@@ -62,7 +62,7 @@ impl Ledger {
             }
             found => found.unwrap_or(PublishMatch::Unknown),
         };
-        if matches!(found, PublishMatch::Unknown | PublishMatch::Retained)
+        if !matches!(found, PublishMatch::Pending(_))
             && let Some(delivery) = self.match_unknown_subscription(to, sent, report)
         {
             return (PublishMatch::Pending(delivery), exact.is_some());
@@ -185,8 +185,9 @@ impl Ledger {
         let groups = session.subscriptions.keys().filter(|filter| filter.group().is_some());
         let groups =
             groups.filter_map(|filter| broker.sessions.get(&ClientId::new(filter.as_str())));
-        let pending = std::iter::once(session)
-            .chain(groups)
+        let mut owners = std::iter::once(session).chain(groups);
+        let pending = owners
+            .clone()
             .find_map(|session| self.find_pending(session, &content, sent.publish.retain));
         let retain = retain_flag(session, sent);
         let mut evidence =
@@ -199,8 +200,7 @@ impl Ledger {
             && broker.retained.iter().any(|(local_topic, retained)| {
                 retained.payload == publish.payload && session.is_sent_as(local_topic, topic)
             });
-        if let Some((message, index)) = session.copies.get(&content).and_then(|copies| copies.last)
-        {
+        if let Some((message, index)) = owners.find_map(|owner| owner.copies.get(&content)?.last) {
             let qos = self.messages.get(message).map(|message| message.deliveries[index].qos);
             // Such a broker resends an unacknowledged message like a new one, without DUP.
             let is_resend = self.has_quirk(&to.broker, Quirk::ForgetsHandshakes)
@@ -243,12 +243,14 @@ impl Ledger {
             Some(_) => return None,
             None => {
                 // Takes the oldest equal message after the last one that this session has a
-                // delivery of.
+                // delivery of. A client with the bridge flag does not get its own.
+                let is_bridge = self.tracker().connection(sent.connection)?.connect.bridge;
                 let recent = self.messages.iter().rev().take(MAX_SEARCHED_DELIVERIES);
                 let equal = recent.filter(|message| {
                     message.topic == *sent.topic
                         && message.payload == sent.publish.payload
                         && message.broker == to.broker
+                        && !(is_bridge && message.publisher.client == to.client)
                 });
                 equal
                     .take_while(|message| {

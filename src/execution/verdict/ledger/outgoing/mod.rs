@@ -259,6 +259,8 @@ impl Ledger {
         let position = delivery.queue_position;
         let owner = delivery.to.clone();
         self.session(&owner).remove_pending(key, &content);
+        // Another member of a group may get the repeat.
+        self.session(&owner).copies.entry(content.clone()).or_default().last = Some(key);
         let session = self.session(to);
         session.copies.entry(content).or_default().last = Some(key);
         if let Some(id) = publish.packet_id {

@@ -1,54 +1,43 @@
-//! Estimates by how many bytes each subscriber of a rumqttd is behind.
+//! Follows which messages wait at a rumqttd, to find those that it drops.
 //!
 //! The broker rumqttd keeps the messages for each filter in a log of limited size, and silently
-//! drops the oldest. With this estimate, the verdict can name that limit as the cause of a loss.
-//! The ledger's own messages cannot show it: the ledger forgets them sooner than rumqttd does.
+//! drops the oldest. The ledger's own messages cannot show that: it may forget them sooner.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
-use twinboard_configuration::conf::rumqttd::{SEGMENT_BYTES, SEGMENTS};
 use twinboard_messaging::mqtt::Filter;
 
-use crate::trace::Endpoint;
+use crate::verdict::ledger::session::DeliveryKey;
 use crate::verdict::tracker::SessionKey;
 
-/// rumqttd keeps at least this many bytes for a filter. Its newest segment may be almost empty.
-const KEPT_BYTES: usize = (SEGMENTS - 1) * SEGMENT_BYTES;
+/// The filter of a client, or the rule of a bridge.
+pub(super) type LogKey = (Option<Filter>, Option<String>);
+pub(super) type Backlogs = BTreeMap<SessionKey, BTreeMap<LogKey, Backlog>>;
 
-/// The bytes that each session has not been sent, by its filters. The rules of a bridge share one
-/// count, under `None`.
+/// The deliveries that a session has not been sent for one filter, oldest first, with their sizes.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Backlogs(BTreeMap<SessionKey, BTreeMap<Option<Filter>, usize>>);
+pub(super) struct Backlog {
+    unsent: VecDeque<(DeliveryKey, usize)>,
+    bytes: usize,
+}
 
-impl Backlogs {
-    /// Counts a new message for a session. Returns whether rumqttd may have dropped a message by
-    /// now. The count then begins again.
-    pub(super) fn add(
-        &mut self,
-        session: &SessionKey,
-        filter: Option<Filter>,
-        size: usize,
-    ) -> bool {
-        let bytes = self.0.entry(session.clone()).or_default().entry(filter).or_default();
-        *bytes += size;
-        let is_exceeded = *bytes > KEPT_BYTES;
-        if is_exceeded {
-            *bytes = 0;
+impl Backlog {
+    pub(super) fn push(&mut self, delivery: DeliveryKey, size: usize) {
+        self.unsent.push_back((delivery, size));
+        self.bytes += size;
+    }
+
+    /// Takes the oldest delivery, if the backlog has more than `limit` bytes.
+    pub(super) fn take_excess(&mut self, limit: usize) -> Option<DeliveryKey> {
+        let (oldest, size) = self.unsent.pop_front_if(|_| self.bytes > limit)?;
+        self.bytes -= size;
+        Some(oldest)
+    }
+
+    /// rumqttd has sent this delivery, so no older one waits any more.
+    pub(super) fn remove_up_to(&mut self, sent: DeliveryKey) {
+        while let Some((_, size)) = self.unsent.pop_front_if(|(oldest, _)| *oldest <= sent) {
+            self.bytes -= size;
         }
-        is_exceeded
-    }
-
-    pub(super) fn subtract(&mut self, session: &SessionKey, filter: Option<Filter>, size: usize) {
-        if let Some(filters) = self.0.get_mut(session) {
-            filters.entry(filter).and_modify(|bytes| *bytes = bytes.saturating_sub(size));
-        }
-    }
-
-    pub(super) fn clear(&mut self, session: &SessionKey) {
-        self.0.remove(session);
-    }
-
-    pub(super) fn clear_broker(&mut self, broker: &Endpoint) {
-        self.0.retain(|session, _| session.broker != *broker);
     }
 }

@@ -6,25 +6,31 @@
 
 mod backlog;
 mod keep_alive;
+mod requests;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Included, Unbounded};
 use std::time::Duration;
 
-use twinboard_configuration::conf::rumqttd::{MAX_INFLIGHT, check_packet, size_in_log};
+use twinboard_configuration::conf::rumqttd::{
+    MAX_INFLIGHT, Refusal, SEGMENT_BYTES, SEGMENTS, check_message, check_packet, size_in_log,
+};
+use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
-use twinboard_messaging::mqtt::packet::Subscribe;
-use twinboard_messaging::mqtt::{Filter, Packet, Topic};
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{Packet, QoS, Reason, Topic};
 
-use self::backlog::Backlogs;
+use self::backlog::{Backlogs, LogKey};
 use self::keep_alive::KeepAliveTimer;
-use super::outgoing::PublishPacket;
+use super::session::DeliveryKey;
 use super::{
-    DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
+    Delivery, DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey, WrongDeliveryKind,
 };
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
+use crate::verdict::journey::HopState;
 use crate::verdict::protocol::ProtocolRule;
 
 /// At most this many retained topics are followed.
@@ -45,11 +51,11 @@ impl RumqttdLog {
     }
 
     pub(super) fn session_ended(&mut self, session: &SessionKey) {
-        self.backlogs.clear(session);
+        self.backlogs.remove(session);
     }
 
     pub(super) fn state_lost(&mut self, broker: &Endpoint) {
-        self.backlogs.clear_broker(broker);
+        self.backlogs.retain(|session, _| session.broker != *broker);
         self.timers.retain(|session, _| session.broker != *broker);
         self.retained.retain(|(holder, _)| holder != broker);
     }
@@ -79,34 +85,9 @@ impl Ledger {
             let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
         }
-        if let Packet::Unsubscribe(request) = packet
-            && let Some(state) = self.brokers.find_session(session)
-            && let Some(filter) = request
-                .filters
-                .iter()
-                .find(|filter| is_subscribed_before(state, filter, connection.connect_entry))
-        {
-            self.causes.add(Cause::Rumqttd(RumqttdLimit::Unsubscribe), session, || {
-                format!(
-                    "`{client}` stays subscribed to {filter} at `{broker}`, because rumqttd \
-                     ignores an UNSUBSCRIBE for a filter from an earlier connection"
-                )
-            });
-        }
         let has_journal = self.system.has_journal(broker);
-        // With the bridge flag, a new QoS takes effect: see `engine/rumqttd/bridge_qos.rs`.
-        if let Packet::Subscribe(request) = packet
-            && !has_journal
-            && event.connection.dialer.as_board().is_some()
-            && let Some(state) = self.brokers.find_session(session)
-            && let Some(filter) = filter_with_fixed_qos(state, request)
-        {
-            self.causes.add(Cause::Rumqttd(RumqttdLimit::FirstQos), session, || {
-                format!(
-                    "`{broker}` may ignore the new QoS of `{client}` for {filter}, because \
-                     rumqttd keeps the QoS of a subscription that was made with `try_private false`"
-                )
-            });
+        if !has_journal && let Some(state) = self.brokers.get(broker) {
+            requests::add_causes(packet, connection, state, &mut self.causes);
         }
         // The remaining limits concern wills. rumqttd delivers none on a topic that begins with
         // `$`.
@@ -127,12 +108,31 @@ impl Ledger {
         self.rumqttd.timers.insert(session.clone(), KeepAliveTimer::start(keep_alive, self.now));
     }
 
+    /// Why a broker refuses a message, if it is a rumqttd that does.
+    pub(super) fn refusal_by_rumqttd(
+        &self,
+        broker: &Endpoint,
+        topic: &Topic,
+        publish: &Publish,
+    ) -> Option<Reason> {
+        match check_message(topic, &publish.payload, publish.qos).err()? {
+            _ if !self.system.is_rumqttd(broker) => None,
+            Refusal::TooLarge(_) => Some(Reason::PacketTooLarge),
+            _ => Some(Reason::TopicNameInvalid),
+        }
+    }
+
     /// Follows a new message, if its broker is a rumqttd.
     pub(super) fn follow_rumqttd_message(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        if self.system.is_rumqttd(&message.broker) {
+        if self.system.is_rumqttd(&message.broker) && message.refused.is_none() {
+            let deliveries = message.deliveries.iter().enumerate();
+            let open = deliveries.filter(|(_, delivery)| delivery.progress.is_open());
+            for index in open.map(|(index, _)| index).collect::<Vec<_>>() {
+                self.follow_rumqttd_backlog((key, index));
+                self.follow_rumqttd_timers((key, index));
+            }
             self.follow_rumqttd_retained(key);
-            self.follow_rumqttd_subscribers(key);
         }
     }
 
@@ -156,58 +156,98 @@ impl Ledger {
         }
     }
 
-    /// Follows what a new message does to the backlog and the keep-alive timer of each subscriber.
-    fn follow_rumqttd_subscribers(&mut self, key: MessageKey) {
+    /// Adds a new delivery to its backlog, and marks those that no longer fit.
+    fn follow_rumqttd_backlog(&mut self, (key, index): DeliveryKey) {
         let Some(message) = self.messages.get(key) else { return };
-        let Message { broker, topic, .. } = message;
-        let is_frozen = self.protocol.is_frozen(broker.name());
-        for delivery in &message.deliveries {
-            let receiver = &delivery.to;
-            let client = &receiver.client;
-            let Some(session) = self.brokers.find_session(receiver) else { continue };
-            if delivery.progress == DeliveryProgress::Lost {
-                continue;
-            }
-            // The estimate must not drift while a subscriber keeps up.
-            if session.is_online() && session.pending.len() <= 1 {
-                self.rumqttd.backlogs.clear(receiver);
-            }
-            let size = size_in_log(topic, &message.payload);
-            if self.rumqttd.backlogs.add(receiver, filter_for(session, topic), size) {
-                self.causes.add(Cause::Rumqttd(RumqttdLimit::Backlog), receiver, || {
-                    format!(
-                        "`{broker}` may have dropped the oldest messages for `{client}`, because \
-                         rumqttd queues only about 2 MiB for each filter"
-                    )
-                });
-                if self.system.has_journal(broker) {
-                    self.brokers.session(receiver).drops_messages = true;
-                }
-            }
-            if !is_frozen
-                && let Some(timer) = self.rumqttd.timers.get_mut(receiver)
-                && timer.message(delivery.qos, self.now)
+        let delivery = &message.deliveries[index];
+        let receiver = delivery.to.clone();
+        let Some(session) = self.brokers.find_session_mut(&receiver) else { return };
+        let has_journal = self.system.has_journal(&receiver.broker);
+        // Without the journal, the newest segment may be almost empty, and others more than full.
+        let limit = (SEGMENTS - usize::from(!has_journal)) * SEGMENT_BYTES;
+        // A connected client may have been sent more than the trace has yet.
+        let is_certain = has_journal && session.persistent && !session.is_online();
+        let logs = self.rumqttd.backlogs.entry(receiver.clone()).or_default();
+        let backlog = logs.entry(log_of(session, delivery)).or_default();
+        backlog.push((key, index), size_in_log(&message.topic, &message.payload));
+        let mut dropped = Vec::new();
+        while let Some((oldest, index)) = backlog.take_excess(limit) {
+            let SessionKey { broker, client } = &receiver;
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::Backlog), &receiver, || {
+                format!(
+                    "`{broker}` may have dropped the oldest message for `{client}`, because \
+                     rumqttd queues only about 2 MiB for each filter"
+                )
+            });
+            session.drops_messages |= has_journal;
+            let mut state = HopState::BeyondQueueLimit;
+            // It stays pending, so that it is still recognized if it does come.
+            if is_certain
+                && let Some(delivery) =
+                    self.messages.get_mut(oldest).map(|it| &mut it.deliveries[index])
+                && delivery.progress == DeliveryProgress::NotSent
             {
-                let seconds = timer.keep_alive.as_secs();
-                self.rumqttd.timers.remove(receiver);
-                self.causes.add(Cause::Rumqttd(RumqttdLimit::KeepAlive), receiver, || {
-                    format!(
-                        "`{client}` sent nothing for longer than its keep-alive of {seconds} s, \
-                         but `{broker}` held back its will, because rumqttd restarts that timer \
-                         with each message to the client"
-                    )
-                });
+                delivery.progress = DeliveryProgress::Refused(DropReason::QueueFull);
+                state = HopState::Dropped(DropReason::QueueFull);
             }
+            self.journeys.note_hop(oldest, client, state);
+            dropped.push(oldest);
+        }
+        dropped.into_iter().for_each(|oldest| self.wake_items_of(oldest));
+    }
+
+    /// Restarts the keep-alive timer of each client that may get a new delivery.
+    fn follow_rumqttd_timers(&mut self, (key, index): DeliveryKey) {
+        let Some(delivery) = self.messages.get(key).map(|it| &it.deliveries[index]) else { return };
+        let broker = &delivery.to.broker;
+        if self.protocol.is_frozen(broker.name()) {
+            return;
+        }
+        // With the journal, the router sees only QoS 0, and waits for no acknowledgement.
+        let qos = if self.system.has_journal(broker) { QoS::AtMostOnce } else { delivery.qos };
+        let group = delivery.group();
+        let receivers = match group {
+            Some(_) => (Unbounded, Unbounded),
+            None => (Included(&delivery.to), Included(&delivery.to)),
+        };
+        let overdue = self.rumqttd.timers.extract_if(receivers, |receiver, timer| {
+            let is_receiver = group.as_ref().is_none_or(|group| {
+                let session = self.brokers.find_session(receiver);
+                receiver.broker == *broker
+                    && session.is_some_and(|session| session.subscriptions.contains_key(group))
+            });
+            is_receiver && timer.message(qos, self.now)
+        });
+        for (receiver, timer) in overdue {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::KeepAlive), &receiver, || {
+                format!(
+                    "`{}` sent nothing for longer than its keep-alive of {} s, but `{broker}` held \
+                     back its will, because rumqttd restarts that timer with each message to the \
+                     client",
+                    receiver.client,
+                    timer.keep_alive.as_secs()
+                )
+            });
         }
     }
 
-    /// Follows a PUBLISH to a session, if a rumqttd has sent it.
-    pub(super) fn follow_rumqttd_delivery(&mut self, to: &SessionKey, sent: &PublishPacket<'_>) {
-        if self.system.is_rumqttd(&to.broker)
-            && let Some(session) = self.brokers.find_session(to)
+    /// Follows the PUBLISH of a delivery, if a rumqttd has sent it.
+    pub(super) fn follow_rumqttd_delivery(&mut self, (key, index): DeliveryKey) {
+        let Some(delivery) = self.messages.get(key).map(|it| &it.deliveries[index]) else { return };
+        let Some(logs) = self.rumqttd.backlogs.get_mut(&delivery.to) else { return };
+        if let Some(session) = self.brokers.find_session(&delivery.to)
+            && let Some(backlog) = logs.get_mut(&log_of(session, delivery))
         {
-            let size = size_in_log(sent.topic, &sent.publish.payload);
-            self.rumqttd.backlogs.subtract(to, filter_for(session, sent.topic), size);
+            backlog.remove_up_to((key, index));
+        }
+        let SessionKey { broker, client } = &delivery.to;
+        if delivery.arrivals > 1 && delivery.group().is_some() && !self.system.has_journal(broker) {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::GroupRepeat), &delivery.to, || {
+                format!(
+                    "`{broker}` sent a message of {client} again, because rumqttd loses a group's \
+                     place in a burst, and when a member resumes its session"
+                )
+            });
         }
     }
 
@@ -258,24 +298,10 @@ impl Ledger {
     }
 }
 
-/// Whether a session has this filter, and its last SUBSCRIBE for it came before that entry.
-fn is_subscribed_before(session: &Session, filter: &Filter, entry: u64) -> bool {
-    let last = session.history.iter().rfind(|period| period.filter == *filter);
-    last.is_some_and(|period| period.until.is_none() && period.renewed < entry)
-}
-
-/// A filter of the request to which the session first subscribed with another QoS, and without the
-/// bridge flag. In MQTT 3.1.1, only that flag sets No Local.
-fn filter_with_fixed_qos<'a>(session: &Session, request: &'a Subscribe) -> Option<&'a Filter> {
-    request.filters.iter().find_map(|(filter, options)| {
-        let mut open = session.history.iter().filter(|period| period.until.is_none());
-        let first = open.find(|period| period.filter == *filter)?.requested;
-        (!first.no_local && first.qos != options.qos).then_some(filter)
-    })
-}
-
-/// The first filter of a session that matches a topic; none for the session of a bridge at its own
-/// broker.
-fn filter_for(session: &Session, topic: &Topic) -> Option<Filter> {
-    session.subscriptions.keys().find(|filter| filter.matches(topic)).cloned()
+/// The log in which a delivery waits: that of the matching filter with the highest QoS.
+fn log_of(session: &Session, delivery: &Delivery) -> LogKey {
+    let matching =
+        session.subscriptions.iter().filter(|(filter, _)| filter.matches(&delivery.topic));
+    let filter = matching.max_by_key(|(_, subscription)| subscription.options.qos);
+    (filter.map(|(filter, _)| filter.clone()), delivery.rule.clone())
 }

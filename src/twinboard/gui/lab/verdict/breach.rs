@@ -66,9 +66,11 @@ fn diagnosis_of<'a>(snapshot: &'a Snapshot, breach: &Breach) -> Option<&'a Diagn
 }
 
 fn can_explain(cause: Cause, kind: BreachKind) -> bool {
-    use RumqttdLimit::{DupFlag, FirstQos, KeepAlive, PacketId, Unsubscribe};
+    use RumqttdLimit::{DupFlag, FirstQos, KeepAlive, PacketId, Unsubscribe, UnsubscribeAnswers};
     match cause {
-        Cause::Rumqttd(DupFlag | FirstQos | KeepAlive | Unsubscribe) => kind == BreachKind::Conduct,
+        Cause::Rumqttd(DupFlag | FirstQos | KeepAlive | Unsubscribe | UnsubscribeAnswers) => {
+            kind == BreachKind::Conduct
+        }
         Cause::Rumqttd(PacketId) => kind != BreachKind::Forgot,
         Cause::CutHandshake => !matches!(kind, BreachKind::Conduct | BreachKind::Forgot),
         cause => cause.is_of_broker() && !matches!(kind, BreachKind::Conduct | BreachKind::Loop),
