@@ -8,7 +8,9 @@ use twinboard::conf::Folder;
 use twinboard::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
 use twinboard::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
 use twinboard::system::{Action, BridgeName, Command, System};
+use twinboard::trace::Event;
 use twinboard::world::Snapshot;
+use twinboard_execution::verdict::account::Outcome;
 
 use crate::common::answer::{OPEN, assert_says};
 use crate::common::client::{Client, ClientEvent};
@@ -62,7 +64,7 @@ fn run_hub(test: impl Fn(&mut World)) {
     run_hub_with("persistence true", test);
 }
 
-fn run_hub_with(conf: &str, test: impl Fn(&mut World)) {
+pub fn run_hub_with(conf: &str, test: impl Fn(&mut World)) {
     let data = tempfile::tempdir().expect("a folder");
     let mut world =
         World::of(live::start(hub("rumqttd", conf, "").expect("a system"), data.path()));
@@ -184,8 +186,8 @@ fn an_empty_message_is_named_when_it_deletes_a_retained_one() {
     });
 }
 
-/// Queues messages for an offline client, and returns the topics that were sent and those that it receives.
-fn backlog(world: &World, id: &str, count: usize, size: usize) -> (Vec<String>, Vec<String>) {
+/// A client that has subscribed to `ID/#`, and has left.
+fn sleeper(world: &World, id: &str) -> Client {
     let mut sleeper = Client::new(id, false);
     sleeper.may_reuse_ids = true;
     sleeper.connect(address(world, "hub")).expect("it connects");
@@ -193,6 +195,12 @@ fn backlog(world: &World, id: &str, count: usize, size: usize) -> (Vec<String>, 
     let disconnect = Packet::Disconnect(Notice::default());
     sleeper.send(&disconnect).expect("sent");
     sleeper.receive().expect_err("the broker closes the connection");
+    sleeper
+}
+
+/// Queues messages for an offline client, and returns the topics that were sent and those that it receives.
+fn backlog(world: &World, id: &str, count: usize, size: usize) -> (Vec<String>, Vec<String>) {
+    let mut sleeper = sleeper(world, id);
     let mut writer = subscriber(world, "hub", &format!("for_{id}"));
     let sent = publish_many(&mut writer, id, count, &"x".repeat(size), QoS::ExactlyOnce, false);
     publish_many(&mut writer, &format!("{id}/end"), 1, "end", QoS::ExactlyOnce, false);
@@ -216,8 +224,93 @@ fn a_queue_holds_almost_2_mib_and_its_limits_are_named() {
 }
 
 #[test]
+fn what_a_full_queue_has_dropped_is_not_called_queued() {
+    run_hub(|world| {
+        let mut sleeper = sleeper(world, "sleeper");
+        let mut writer = subscriber(world, "hub", "writer");
+        sleeper.connection = None;
+        world.wait_until("the trace has the end of that connection", |snapshot| {
+            snapshot.entries.iter().any(|entry| {
+                matches!(&entry.event, Event::ConnectionEnded { connection, .. }
+                    if connection.client == Some(ClientId::new("sleeper")))
+            })
+        });
+        publish_many(&mut writer, "sleeper", 200, &"x".repeat(20_000), QoS::AtLeastOnce, false);
+        world.execute_ok(Command::Judge);
+        let account = &world.snapshot().lab.account;
+        let [queued, missed] = [Outcome::OnItsWay, Outcome::Missed].map(|it| account.count(it));
+        let waiting = world.snapshot().verdict.counts.waiting;
+        sleeper.connect(address(world, "hub")).expect("it connects");
+        let mut got = 0;
+        loop {
+            let ClientEvent::Arrived(publish) = sleeper.receive().expect("a packet") else {
+                continue;
+            };
+            got += 1;
+            if publish.topic.as_str() == "sleeper/199" {
+                break;
+            }
+        }
+        assert!(queued <= got && got < 200, "{queued} were called queued, and {got} came");
+        if broker(world.snapshot(), "hub").persistent {
+            assert_eq!([queued, waiting, missed], [got, got, 200 - got]);
+        }
+    });
+}
+
+#[test]
+fn a_group_that_keeps_up_is_not_told_of_a_full_queue() {
+    run_hub(|world| {
+        let mut worker = Client::new("worker", true);
+        worker.connect(address(world, "hub")).expect("it connects");
+        worker.subscribe("$share/g/a/#", QoS::AtLeastOnce).expect("it subscribes");
+        let mut writer = subscriber(world, "hub", "writer");
+        for _ in 0..200 {
+            publish_many(&mut writer, "a", 1, &"x".repeat(20_000), QoS::AtLeastOnce, false);
+            worker.receive().expect("the message");
+        }
+        world.execute_ok(Command::Judge);
+        assert!(!has_note(world.snapshot(), &["dropped the oldest"]));
+    });
+}
+
+#[test]
+fn a_message_that_rumqttd_has_refused_is_not_called_queued() {
+    run_hub(|world| {
+        let mut sleeper = sleeper(world, "sleeper");
+        sleeper.connect(address(world, "hub")).expect("it connects");
+        sleeper.subscribe("+/x", QoS::AtLeastOnce).expect("it subscribes");
+        drop(sleeper);
+        let large = "x".repeat(1 << 20);
+        for (topic, payload, qos) in [
+            ("été/x", "1", QoS::AtMostOnce),
+            ("été/x", "2", QoS::AtLeastOnce),
+            ("large/x", &large, QoS::ExactlyOnce),
+        ] {
+            let mut writer = subscriber(world, "hub", "writer");
+            // The broker may close the connection before all is written.
+            let _ = writer.publish(topic, payload, qos, true);
+            writer.receive().expect_err("its connection is closed");
+        }
+        world.wait_until("all are missed", |snapshot| {
+            let account = &snapshot.lab.account;
+            account.count(Outcome::OnItsWay) == 0 && account.count(Outcome::Missed) >= 2
+        });
+    });
+}
+
+#[test]
 fn a_will_that_the_keep_alive_timer_holds_back_has_its_cause() {
-    const SUBSCRIBE_TO_T: [u8; 8] = [0x82, 6, 0, 1, 0, 1, b't', 0];
+    check_silent_subscriber(b"\x82\x06\0\x01\0\x01t\0");
+}
+
+#[test]
+fn the_will_of_a_silent_member_of_a_group_has_that_cause_too() {
+    check_silent_subscriber(b"\x82\x0f\0\x01\0\x0a$share/g/t\0");
+}
+
+/// `subscribe` has the bytes of a SUBSCRIBE that matches the topic `t`.
+fn check_silent_subscriber(subscribe: &[u8]) {
     run_hub(|world| {
         let mut clock = subscriber(world, "hub", "clock");
         let mut silent_clients = Vec::new();
@@ -226,7 +319,7 @@ fn a_will_that_the_keep_alive_timer_holds_back_has_its_cause() {
             if tick % 50 == 0 {
                 let mut stream = TcpStream::connect(address(world, "hub")).expect("it listens");
                 let connect = connect_packet(&format!("silent{tick}"), 1, Some("status"));
-                stream.write_all(&[&connect[..], &SUBSCRIBE_TO_T].concat()).expect("sent");
+                stream.write_all(&[&connect[..], subscribe].concat()).expect("sent");
                 silent_clients.push(stream);
             }
             clock.publish("t", "1", QoS::AtMostOnce, false).expect("sent");
@@ -375,7 +468,7 @@ fn the_password_of_a_second_connect_is_not_logged() {
         client.send(&Packet::Connect(Box::new(connect))).expect("sent");
         let log = |snapshot: &Snapshot| -> String {
             let lines = snapshot.entries.iter().filter_map(|entry| match &entry.event {
-                twinboard::trace::Event::EngineSays { line, .. } => Some(line.clone()),
+                Event::EngineSays { line, .. } => Some(line.clone()),
                 _ => None,
             });
             lines.collect()
@@ -386,8 +479,8 @@ fn the_password_of_a_second_connect_is_not_logged() {
 }
 
 #[test]
-fn an_unsubscribe_in_a_resumed_session_is_ignored() {
-    run_hub(|world| {
+fn without_the_journal_an_unsubscribe_in_a_resumed_session_is_ignored() {
+    run_hub_with("", |world| {
         let mut reader = Client::new("reader", false);
         reader.connect(address(world, "hub")).expect("it connects");
         reader.subscribe("news/#", QoS::AtLeastOnce).expect("it subscribes");
@@ -396,7 +489,7 @@ fn an_unsubscribe_in_a_resumed_session_is_ignored() {
         let id = PacketId::new(99).expect("an id");
         reader.send(&Packet::Unsubscribe(Unsubscribe::new(id, filters))).expect("sent");
         reader.ping().expect("it was read");
-        wait_for_cause(world, &["`reader` stays subscribed to news/#"]);
+        wait_for_cause(world, &["keeps `reader` subscribed to news/#"]);
         let mut writer = subscriber(world, "hub", "writer");
         let sent = publish_many(&mut writer, "news", 1, "1", QoS::AtLeastOnce, false);
         publish_many(&mut writer, "news", 1, "end", QoS::AtLeastOnce, false);
