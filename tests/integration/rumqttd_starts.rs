@@ -96,7 +96,9 @@ fn check_second_start(engines: &[&str], [from, to]: [&str; 2], later: &str) {
 #[test]
 fn a_second_start_brings_no_old_retained_message() {
     for engines in PAIRS {
-        DIRECTIONS.into_iter().for_each(|boards| check_second_start(engines, boards, RULES));
+        for boards in DIRECTIONS {
+            check_second_start(engines, boards, RULES);
+        }
     }
 }
 
@@ -113,7 +115,9 @@ fn a_rule_that_is_added_between_two_starts_brings_only_its_own_retained_messages
 #[ignore = "needs mosquitto"]
 fn a_second_start_brings_no_old_retained_message_from_mosquitto() {
     for engines in [["rumqttd", "board1=mosquitto"], ["rumqttd", "board2=mosquitto"]] {
-        DIRECTIONS.into_iter().for_each(|boards| check_second_start(&engines, boards, RULES));
+        for boards in DIRECTIONS {
+            check_second_start(&engines, boards, RULES);
+        }
     }
 }
 

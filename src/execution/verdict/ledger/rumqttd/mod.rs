@@ -193,7 +193,9 @@ impl Ledger {
             self.journeys.note_hop(oldest, client, state);
             dropped.push(oldest);
         }
-        dropped.into_iter().for_each(|oldest| self.wake_items_of(oldest));
+        for oldest in dropped {
+            self.wake_items_of(oldest);
+        }
     }
 
     /// Restarts the keep-alive timer of each client that may get a new delivery.

@@ -106,8 +106,8 @@ mod tests {
 
     #[test]
     fn subscriptions_are_recalled_only_while_the_sessions_are_the_relays_own() {
-        const FILE: &str = r##"{"b": {"sessions": "same", "routes": [[], [["a/#", "a/#"]]],
-            "progress": [{"granted": {}, "owed": []}, {"granted": {"a/#": 1}, "owed": []}]}}"##;
+        const FILE: &str = r#"{"b": {"sessions": "same", "routes": [[], [["a/#", "a/#"]]],
+            "progress": [{"granted": {}, "owed": []}, {"granted": {"a/#": 1}, "owed": []}]}}"#;
         let conf = Config::parse("b.conf", "connection b\naddress a\ntopic a/# in 1\n", "host");
         let rules = conf.expect("valid").settings.bridges.remove(0).rules;
         let folder = tempfile::tempdir().expect("a folder");
