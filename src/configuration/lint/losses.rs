@@ -274,11 +274,6 @@ impl<'a> Losses<'a> {
         let Some(fix) = self.verified_fix(row, cause) else {
             return Advice { cause: why, remedy: None };
         };
-        let second_cause = if cause == LossCause::CleanSession && fix.cures_burst() {
-            ", and with one it would still lose some QoS 2 messages after a cut"
-        } else {
-            ""
-        };
         let remedy = advised.instead_of(&fix, &self.previews.links).unwrap_or_else(|| {
             let proof = prove(&fix);
             let other_way = if fix.lowers_qos() {
@@ -288,7 +283,7 @@ impl<'a> Losses<'a> {
             };
             self.previews.examine(fix).words_with("", &proof) + other_way
         });
-        Advice { cause: format!("{why}{second_cause}"), remedy: Some(remedy) }
+        Advice { cause: why, remedy: Some(remedy) }
     }
 
     /// The advice for a loss that no line of a config file prevents.

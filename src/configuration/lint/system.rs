@@ -1,7 +1,6 @@
 //! The input of the linter: the config files of brokers that belong together, and their programs.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::service::Service;
@@ -265,20 +264,6 @@ impl System {
             }
         }
         found
-    }
-
-    /// Whether the remote broker would refuse a bridge, or its messages, with MQTT 3. With MQTT 5, it
-    /// announces these limits, and the bridge keeps to them.
-    pub(super) fn needs_mqtt_5(&self, link: &Link<'_>) -> bool {
-        let bridge = link.settings;
-        self.remote_limits(link).is_some_and(|limits| {
-            let max_keepalive = Duration::from_secs(limits.max_keepalive_s.into());
-            let sent = link.rules_for(Direction::Out).map(|(rule, _)| rule.qos());
-            let state = link.state_topic().map(|_| QoS::AtLeastOnce);
-            !max_keepalive.is_zero() && bridge.keepalive_interval > max_keepalive
-                || !limits.retain_available && bridge.outgoing_retain
-                || sent.chain(state).any(|qos| qos > limits.max_qos)
-        })
     }
 
     /// Whether a message that goes out with this QoS ends the bridge's connection. With MQTT 5, the

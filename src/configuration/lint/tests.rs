@@ -121,7 +121,7 @@ fn a_fix_is_the_changed_lines_and_works_in_the_file() {
             "topic t in 1\nbridge_protocol_version mqttv50",
             String::new(),
             "add `bridge_session_expiry_interval 86400` below line 5; this needs \
-             mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session",
+             mosquitto 2.1",
         ),
         (
             "shadowed",

@@ -701,9 +701,4 @@ fn mqtt_3_is_not_advised_where_the_hub_would_refuse_it() {
     for limit in ["max_keepalive 30", "retain_available false", "max_qos 1"] {
         assert_says(&of_edge_and_hub(bridge, limit, &["check"]), &[expiry], &["mqttv311"]);
     }
-    assert_says(
-        &of_edge_and_hub(bridge, "max_keepalive 600", &["check"]),
-        &[expiry, "mqttv311"],
-        &[],
-    );
 }

@@ -514,3 +514,36 @@ fn a_bridge_takes_no_rules_that_it_may_forward_differently() {
         assert_says(&said, &["[loop]", "fix: remove the bridge that"], &["`topic "]);
     }
 }
+
+/// `allow_duplicate_messages false` ends any number of overlaps, and each removal would stop messages.
+#[test]
+fn no_rule_is_removed_because_the_simulations_have_run_out() {
+    let rules = |count, rule: &str| -> String {
+        (0..count).map(|number| rule.replace('N', &number.to_string()) + "\n").collect()
+    };
+    for count in [6, 16, 17, 18, 40] {
+        for overlapping in [
+            format!("topic room/total/# out 1\n{}", rules(count, "topic room/+/vN out 1")),
+            rules(count, "topic rN/a/+ out 1\ntopic rN/+/b out 1"),
+            rules(count, "topic rN/a/+ in 1\ntopic rN/+/b in 1"),
+        ] {
+            let covered = "topic info/# out 1\ntopic info/ack both 1";
+            let said = of_edge_and_hub(&format!("{overlapping}{covered}"), "", &["check"]);
+            assert_says(&said, &["[shadowed]"], &["remove"]);
+            assert_eq!(said.matches("[overlap]").count(), 1, "{said}");
+        }
+    }
+}
+
+#[test]
+fn advice_that_was_not_simulated_removes_nothing() {
+    // Each of these needs a simulation of its own, so none is left for the last findings.
+    let many = (0..60).map(|number| format!("topic n{number}/# out 1\ntopic n{number}/a out 1\n"));
+    let up = many.collect::<String>() + "topic t out 1\ntopic t out 1\ntopic t out 1 x/ y/";
+    let json = of_edge_and_hub(&up, "", &["check", "--format", "json"]);
+    let found: Vec<serde_json::Value> = serde_json::from_str(&json).expect("JSON");
+    for finding in found {
+        let advice = finding["cure"].as_str().expect("advice");
+        assert!(!advice.contains("remove") || advice.starts_with("remove line "), "{finding}");
+    }
+}

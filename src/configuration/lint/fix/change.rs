@@ -70,7 +70,6 @@ pub(in crate::lint) enum BrokerOption {
     Persistence,
     Location(&'static str),
     File(String),
-
     UsualQueue,
     OneCopy,
     NoInflightLimit,
@@ -187,7 +186,6 @@ impl BrokerOption {
             Self::Persistence => ("persistence", &true),
             Self::Location(folder) => ("persistence_location", folder),
             Self::File(file) => ("persistence_file", file),
-
             Self::UsualQueue => ("max_queued_messages", &USUAL_QUEUE),
             Self::NoInflightLimit => (NO_LIMIT.option, &NO_LIMIT.value),
             Self::OneCopy => ("allow_duplicate_messages", &false),
@@ -201,7 +199,6 @@ impl BrokerOption {
             // A broker whose store has no place is simulated as one without persistence.
             Self::Persistence | Self::Location(_) => settings.persistence = true,
             Self::File(_) => {}
-
             Self::UsualQueue => {
                 for limits in all_limits {
                     limits.max_queued_messages = USUAL_QUEUE;

@@ -66,8 +66,6 @@ pub struct Fix {
     side_effects: Vec<Risk>,
     /// See [`old_session`].
     new_session: Option<&'static str>,
-    /// Whether a bridge that it changes works only with MQTT 5.
-    needs_mqtt_5: bool,
     new_findings: NewFindings,
     /// The words of a [`Correction`](crate::conf::advice::correction::Correction), which has edits
     /// but no changes.
@@ -130,29 +128,19 @@ impl Fix {
         let mut costs = Costs::default();
         costs.add(changes.iter().filter_map(|change| change.cost(system, links)));
         let new_session = old_session::advice(system, links, changes);
-        let needs_mqtt_5 = changes.iter().any(
-            |change| matches!(change, Change::Bridge(link, _) if system.needs_mqtt_5(&links[*link])),
-        );
-        let (edits, changes) = edits.into_iter().unzip();
+        let (edits, changes): (_, Vec<_>) = edits.into_iter().unzip();
         let of_mosquitto = confs.values().filter(|conf| conf.settings.limits.like_mosquitto);
         let mut locations = of_mosquitto.filter_map(Config::site).map(|site| site.location);
         let bad_location = locations.find(|location| {
             matches!(location, Location::Unknown | Location::NotFound | Location::WorkingFolder)
         });
-        let fix = Self {
-            edits,
-            changes,
-            costs,
-            bad_location,
-            new_session,
-            needs_mqtt_5,
-            ..Self::default()
-        };
-        (Self { side_effects: side_effects::of(system, links, &fix), ..fix }, confs)
+        let side_effects = side_effects::of(system, links, &changes);
+        let unjudged = Self::default();
+        (Self { edits, changes, costs, bad_location, side_effects, new_session, ..unjudged }, confs)
     }
 
-    /// The lines that the changes would rewrite in rules, without a simulation.
-    fn outline(links: &[Link<'_>], changes: &[Change]) -> Self {
+    /// What is known without a simulation: the rules that the changes rewrite, and their harm.
+    fn outline(system: &System, links: &[Link<'_>], changes: &[Change]) -> Self {
         let edits = changes.iter().filter_map(|change| match change {
             Change::Rule { link, rule, new: Some(new) } => {
                 let Link { conf, lines, .. } = links[*link];
@@ -160,7 +148,8 @@ impl Fix {
             }
             _ => None,
         });
-        Self { edits: edits.collect(), ..Self::default() }
+        let side_effects = side_effects::of(system, links, changes);
+        Self { edits: edits.collect(), side_effects, ..Self::default() }
     }
 
     /// The fix that follows the advice of a finding; none unless it can be applied to config files.
@@ -190,22 +179,14 @@ impl Fix {
 
     /// The edits whose changes are wanted.
     fn part(&self, is_wanted: impl Fn(&Change) -> bool) -> Self {
-        let all = self.edits.iter().cloned().zip(self.changes.iter().cloned());
-        let (edits, changes) = all.filter(|(_, change)| is_wanted(change)).unzip();
+        let wanted = self.edits.iter().zip(&self.changes).filter(|(_, change)| is_wanted(change));
+        let (edits, changes) = wanted.map(|(edit, change)| (edit.clone(), change.clone())).unzip();
         Self { edits, changes, ..Self::default() }
     }
 
     /// Whether it gives a rule QoS 1 in place of QoS 2, and has no worse drawback.
     pub(super) fn lowers_qos(&self) -> bool {
         self.costs.worst() == Some(&Cost::Duplicates)
-    }
-
-    /// Whether it also avoids the loss of QoS 2 messages after a cut.
-    pub(super) fn cures_burst(&self) -> bool {
-        matches!(
-            self.costs.worst(),
-            Some(Cost::NoInflightLimit | Cost::Qos2WithoutState | Cost::Duplicates)
-        )
     }
 
     /// What to do, for a reader who looks at the file `here`.
@@ -227,13 +208,7 @@ impl Fix {
         }
         let costs: Vec<_> = self.costs.worst_first().map(|cost| format!("; {cost}")).collect();
         let needs_2_1 = self.changes.iter().any(Change::needs_2_1);
-        let version = if needs_2_1 && self.needs_mqtt_5 {
-            "; this needs mosquitto 2.1"
-        } else if needs_2_1 {
-            "; this needs mosquitto 2.1: with 2.0, use `bridge_protocol_version mqttv311` for a persistent session"
-        } else {
-            ""
-        };
+        let version = if needs_2_1 { "; this needs mosquitto 2.1" } else { "" };
         let adds_persistence = self.adds_persistence();
         let location = match self.bad_location {
             Some(Location::NotFound) if adds_persistence => {
@@ -248,13 +223,14 @@ impl Fix {
             Some(_) if adds_persistence => "; the main file needs a `persistence_location`",
             _ => "",
         };
-        let mut words = self.steps(here) + &self.judgement(proof);
-        for risk in &self.side_effects {
-            words += &format!("; but {risk}");
-        }
+        let words = self.steps(here) + &self.judgement(proof) + &self.harms();
         let new = self.new_findings(proof).words("then");
         let session = self.new_session.unwrap_or_default();
         format!("{words}{}{version}{location}{session}{new}", costs.concat())
+    }
+
+    fn harms(&self) -> String {
+        self.side_effects.iter().flat_map(|risk| ["; but ".to_owned(), risk.to_string()]).collect()
     }
 
     fn names_store_file(&self) -> bool {

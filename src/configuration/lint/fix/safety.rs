@@ -174,14 +174,7 @@ fn parts(fix: &Fix, links: &[Link<'_>]) -> Vec<Fix> {
     let saves =
         |change: &Change| matches!(change.safety(links), Safety::Safe(SafeKind::Saves { .. }));
     if fix.changes.iter().all(raises) {
-        let all = fix.edits.iter().cloned().zip(fix.changes.iter().cloned());
-        return all
-            .map(|(edit, change)| Fix {
-                edits: vec![edit],
-                changes: vec![change],
-                ..Fix::default()
-            })
-            .collect();
+        return fix.changes.iter().map(|one| fix.part(|change| change == one)).collect();
     }
     let halves = [fix.part(saves), fix.part(|change| !saves(change))];
     halves.into_iter().filter(|half| !half.edits.is_empty()).collect()
@@ -235,7 +228,8 @@ impl Baseline<'_> {
             SafeKind::ClearsRetain { link } => self.risk_of_clearing_retain(&self.links[link]),
             SafeKind::Saves { node } => self.risk_of_saving(node, fix),
         });
-        of_kinds.or_else(|| side_effects::of(self.system, &self.links, fix).into_iter().next())
+        of_kinds
+            .or_else(|| side_effects::of(self.system, &self.links, &fix.changes).into_iter().next())
     }
 
     fn risk_of_edit(&self, edit: &Edit) -> Option<Risk> {

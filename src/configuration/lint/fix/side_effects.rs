@@ -7,14 +7,14 @@ use super::change::USUAL_QUEUE;
 use super::onward::{DIRECTIONS, Leg};
 use super::safety::Risk;
 use super::size_limits::SizeLimits;
-use super::{BridgeOption, BrokerOption, Change, Fix};
+use super::{BridgeOption, BrokerOption, Change};
 use crate::conf::mosquitto::Config;
 use crate::experiment::Retained;
 use crate::lint::system::{Link, Node, System};
 
-pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
+pub(super) fn of(system: &System, links: &[Link<'_>], changes: &[Change]) -> Vec<Risk> {
     let mut all = Vec::new();
-    for change in &fix.changes {
+    for change in changes {
         let risks = match *change {
             Change::Rule { link, rule, new: Some(ref new) } => {
                 let old = &links[link].settings.rules[rule];
@@ -25,7 +25,7 @@ pub(super) fn of(system: &System, links: &[Link<'_>], fix: &Fix) -> Vec<Risk> {
             }
             Change::Broker(node, BrokerOption::Persistence | BrokerOption::Location(_)) => vec![
                 of_stale_retained(system, links, node),
-                of_shared_subscription(&system.nodes[node], fix),
+                of_shared_subscription(&system.nodes[node], change),
                 of_blocked_bridge(system, links, node),
             ],
             Change::Bridge(link, BridgeOption::TryPrivate) => {
@@ -203,8 +203,9 @@ fn of_blocked_bridge(system: &System, links: &[Link<'_>], node: usize) -> Option
 }
 
 /// Finds a client whose session mosquitto would restore without its shared subscription.
-fn of_shared_subscription(broker: &Node, fix: &Fix) -> Option<Risk> {
-    if !fix.adds_persistence() || !broker.conf.settings.limits.like_mosquitto {
+fn of_shared_subscription(broker: &Node, change: &Change) -> Option<Risk> {
+    let adds_persistence = matches!(change, Change::Broker(_, BrokerOption::Persistence));
+    if !adds_persistence || !broker.conf.settings.limits.like_mosquitto {
         return None;
     }
     let member = broker

@@ -2,17 +2,17 @@
 //! checks again.
 //!
 //! The changes are a fix if their finding is gone, and no new one has appeared. If the best proposal
-//! brings a new finding, it is only advised, and names what it brings.
+//! brings a new finding, it is only advised, and names what it brings. The number of simulations is
+//! limited. A finding that gets none keeps its general advice, which therefore never removes a rule.
 
 use std::collections::BTreeSet;
 
 use super::baseline::Baseline;
-use super::cost::Rank;
+use super::cost::{Cost, Rank};
 use super::preview::{Counts, Previews};
-use super::proposals::Proposals;
-use super::{Advised, Change, Fix, side_effects, source};
+use super::{Advised, Change, Fix, source};
 use crate::conf::site::Source;
-use crate::lint::system::{Link, System};
+use crate::lint::system::Link;
 use crate::lint::{Depth, Finding, Found, find_all};
 
 /// The limit for all tries together, in the unit of [`Baseline::work`].
@@ -26,68 +26,44 @@ pub(in crate::lint) fn try_all(
 ) -> Vec<(Finding, Option<Fix>)> {
     let previews = Previews::with_baseline(baseline);
     let baseline = previews.baseline();
-    let system = baseline.system;
-    let mut tries_left = if depth == Depth::Fixes { MAX_WORK / baseline.work() } else { 0 };
-    let confs = system.nodes.iter().map(|node| &node.conf);
+    let most = if depth == Depth::Fixes { MAX_WORK / baseline.work() } else { 0 };
+    let mut tries = Tries { baseline, most, done: Vec::new() };
+    let confs = baseline.system.nodes.iter().map(|node| &node.conf);
     let vernemq: BTreeSet<_> =
         confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
     let fixed = found.into_iter().map(|Found { mut finding, proposals, correction }| {
-        let tries_before = tries_left;
-        let best = baseline
-            .best_fix(&finding, &proposals, &mut tries_left)
+        let best = tries
+            .best_fix(&finding, &proposals)
             .map(|fix| previews.approve(fix))
             .or_else(|| Fix::of_correction(&finding, correction));
-        let is_tried = tries_left < tries_before;
+        let mut outline = Fix::default();
         if let Some(fix) = &best {
             finding.fix = fix.words(&finding.file);
         } else if let Some(changes) = proposals.first() {
-            finding.fix = with_side_effects(finding.fix, system, &baseline.links, changes);
-            if is_tried {
-                finding.fix += "; then run `check` again, because that reveals another finding";
-            }
+            outline = Fix::outline(baseline.system, &baseline.links, changes);
+            finding.fix += &outline.harms();
         }
         if vernemq.contains(&finding.file) {
             for_vernemq(&finding).clone_into(&mut finding.fix);
         }
-        (finding, best, proposals)
+        (finding, best, outline)
     });
     let mut fixed: Vec<_> = fixed.collect();
     withdraw_conflicting_advice(&mut fixed, &baseline.links);
     fixed.into_iter().map(|(finding, fix, _)| (finding, fix)).collect()
 }
 
-/// The general advice of a finding whose changes were not simulated, with the harm that they can do.
-fn with_side_effects(
-    advice: String,
-    system: &System,
-    links: &[Link<'_>],
-    changes: &[Change],
-) -> String {
-    let fix = Fix { changes: changes.to_vec(), ..Fix::default() };
-    let risks = side_effects::of(system, links, &fix);
-    risks.iter().fold(advice, |words, risk| format!("{words}; but {risk}"))
-}
-
 /// Where the fixes of two findings do not go together, the less urgent one loses its fix, and
 /// refers to the other finding.
-fn withdraw_conflicting_advice(
-    fixed: &mut [(Finding, Option<Fix>, Proposals)],
-    links: &[Link<'_>],
-) {
+fn withdraw_conflicting_advice(fixed: &mut [(Finding, Option<Fix>, Fix)], links: &[Link<'_>]) {
     // A line that mosquitto misreads comes first, then other mistakes, and then losses.
     let mut ordered: Vec<_> = fixed.iter_mut().collect();
     ordered.sort_by_key(|(finding, ..)| (finding.is_loss(), !finding.is_about_a_line()));
     let mut advised = Advised::default();
-    for (finding, fix, proposals) in ordered {
+    for (finding, fix, outline) in ordered {
         // The words of a loss without a verified fix are those of its first proposal.
-        let instead = match (&fix, proposals.first()) {
-            (Some(fix), _) => advised.instead_of(fix, links),
-            (None, Some(changes)) if finding.is_loss() => {
-                advised.instead_of(&Fix::outline(links, changes), links)
-            }
-            (None, _) => None,
-        };
-        if let Some(words) = instead {
+        let said = fix.as_ref().or(finding.is_loss().then_some(&*outline));
+        if let Some(words) = said.and_then(|fix| advised.instead_of(fix, links)) {
             finding.fix = words;
             *fix = None;
         } else {
@@ -107,39 +83,56 @@ fn for_vernemq(finding: &Finding) -> &'static str {
     }
 }
 
-impl Baseline<'_> {
-    /// The proposal that fixes the finding with the mildest drawback. Each simulation uses up one
-    /// try.
-    fn best_fix(
-        &self,
-        finding: &Finding,
-        proposals: &[Vec<Change>],
-        tries_left: &mut usize,
-    ) -> Option<Fix> {
-        let readable = proposals
-            .iter()
-            .filter(|changes| Change::are_readable(changes, self.system, &self.links));
-        let mut best: Option<Fix> = None;
-        for changes in readable.take(*tries_left) {
-            *tries_left -= 1;
-            let Some(fix) = self.verify(finding, changes) else { continue };
-            // No other proposal can be better.
-            if fix.rank() == Rank::default() {
-                return Some(fix);
-            }
-            if best.as_ref().is_none_or(|best| fix.rank() < best.rank()) {
-                best = Some(fix);
+/// The simulations so far. Changes that several findings propose are simulated only once.
+struct Tries<'a> {
+    baseline: &'a Baseline<'a>,
+    most: usize,
+    done: Vec<(Vec<Change>, Simulated)>,
+}
+
+struct Simulated {
+    fix: Fix,
+    remaining: Vec<Found>,
+    counts: Counts,
+}
+
+impl Tries<'_> {
+    /// The proposal that fixes the finding with the mildest drawback.
+    fn best_fix(&mut self, finding: &Finding, proposals: &[Vec<Change>]) -> Option<Fix> {
+        let Baseline { system, links, counts, .. } = self.baseline;
+        let mut fixes = Vec::new();
+        let mut has_untried = false;
+        for changes in proposals.iter().filter(|it| Change::are_readable(it, system, links)) {
+            match self.simulate(changes).map(|after| after.fix_for(finding, counts)) {
+                // No other proposal can be better.
+                Some(Some(fix)) if fix.rank() == Rank::default() => return Some(fix),
+                Some(fix) => fixes.extend(fix),
+                None => has_untried = true,
             }
         }
-        best
+        // Messages may be stopped only if no proposal does without that.
+        let stops = |fix: &Fix| matches!(fix.costs.worst(), Some(Cost::Stops { .. }));
+        fixes.into_iter().filter(|fix| !(has_untried && stops(fix))).min_by_key(Fix::rank)
     }
 
-    /// The fix, if the changes remove the finding.
-    fn verify(&self, finding: &Finding, changes: &[Change]) -> Option<Fix> {
-        let (fix, fixed, after) = self.after(changes);
-        let old_counts = &self.counts;
-        let remaining = find_all(&fixed, &after);
-        let new_counts = Counts::of_found(&remaining);
+    /// None if the changes are new, and no try is left.
+    fn simulate(&mut self, changes: &[Change]) -> Option<&Simulated> {
+        let known = self.done.iter().position(|(tried, _)| tried == changes);
+        let index = known.unwrap_or(self.done.len());
+        if known.is_none() && index < self.most {
+            let (fix, fixed, after) = self.baseline.after(changes);
+            let fix = self.baseline.with_costs_in_routes(fix, &fixed, &after);
+            let remaining = find_all(&fixed, &after);
+            let counts = Counts::of_found(&remaining);
+            self.done.push((changes.to_vec(), Simulated { fix, remaining, counts }));
+        }
+        self.done.get(index).map(|(_, simulated)| simulated)
+    }
+}
+
+impl Simulated {
+    /// The fix, if the changes have removed the finding.
+    fn fix_for(&self, finding: &Finding, old_counts: &Counts) -> Option<Fix> {
         // This is how many findings of the same check may remain.
         let max_count = match finding.id {
             // A loop that stays is as bad as two.
@@ -148,18 +141,17 @@ impl Baseline<'_> {
             "memory-only" => old_counts.like(finding),
             _ => old_counts.like(finding) - 1,
         };
-        if remaining.iter().any(|other| other.finding == *finding) {
+        if self.remaining.iter().any(|other| other.finding == *finding) {
             return None;
         }
-        let mut new_findings = new_counts.new_since(old_counts);
-        if new_counts.like(finding) > max_count {
+        let mut new_findings = self.counts.new_since(old_counts);
+        if self.counts.like(finding) > max_count {
             new_findings.add(finding);
         }
         // A loop or a refusal hides what the messages lose, so its fix may reveal losses.
         let hides_losses = ["loop", "refused", "service"].contains(&finding.id);
         let is_only_advice =
             !new_findings.mistakes.is_empty() || !hides_losses && !new_findings.losses.is_empty();
-        let fix = self.with_costs_in_routes(fix, &fixed, &after);
-        Some(Fix { new_findings, is_only_advice, ..fix })
+        Some(Fix { new_findings, is_only_advice, ..self.fix.clone() })
     }
 }

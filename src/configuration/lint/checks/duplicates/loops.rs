@@ -170,7 +170,7 @@ fn report(
         }
         (true, None) => "the bridge connects to its own broker: correct its `address`",
         (false, _) => {
-            "remove one bridge of the loop, or use a different prefix for the topics of each broker"
+            "use a different prefix for the topics of each broker, and forward each only away from its broker"
         }
     };
     found.add(Severity::Error, links[last.link].rule_at(last.rule), what, fix);

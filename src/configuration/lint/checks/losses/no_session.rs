@@ -18,7 +18,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          messages that are published there before the next connection are lost. `local_cleansession`, which has the \
          same value unless it is set, does the same for messages that are queued here. Retained messages are sent \
          again at the next connect, so changed states arrive late. Deletions do not: the other side keeps what was \
-         deleted.\n\nA bridge without a `remote_clientid` has its host name in its client id. Docker gives each \
+         deleted.\n\nWith MQTT 5, the remote session also needs `bridge_session_expiry_interval`. Mosquitto 2.0 lacks \
+         that option, so its bridges keep that session only with MQTT 3.\n\nA bridge without a `remote_clientid` has its host name in its client id. Docker gives each \
          new container another host name, so the bridge does not find its old sessions.",
     find,
 };

@@ -80,7 +80,7 @@ fn report(
     } else if is_awaited(filter) {
         return;
     } else {
-        let fix = "remove the rule, unless clients from outside publish there";
+        let fix = "correct the rule's topic, unless clients from outside publish there";
         (Severity::Note, what, fix.to_owned())
     };
     found.add(severity, link.rule_at(rule_index), what, fix);

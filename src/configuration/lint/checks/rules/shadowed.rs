@@ -27,7 +27,7 @@ fn find(system: &System, found: &mut Findings) {
         let what = format!(
             "line {number} (`{earlier}`) already {verb} everything that this rule {verb}, so messages are sent twice"
         );
-        let fix = "remove one of the two rules, or change the patterns so that they have no topic in common";
+        let fix = "change the patterns so that they have no topic in common";
         found.add(Severity::Warning, link.rule_at(second.rule), what, fix);
         // The rule that stays gets the higher QoS of the two.
         let mut changes = Vec::new();

@@ -39,9 +39,9 @@ fn report_skipped(found: &mut Findings, link: &Link<'_>) {
             link.rule_at(*earlier).1
         );
         let (severity, fix) = if rule == other {
-            (Severity::Note, "remove one of the two lines")
+            (Severity::Note, "no change is needed, because the other line does the same")
         } else {
-            (Severity::Warning, "remove the rule that you do not need, or write prefixes in both")
+            (Severity::Warning, "if you need both rules, write prefixes in both")
         };
         found.add(severity, link.rule_at(*at), what, fix);
         if rule == other {
