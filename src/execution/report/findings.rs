@@ -4,6 +4,7 @@
 //! for example, "(3 times: also in lines 7 and 9)". The caller decides with a `Likeness` which
 //! findings belong together.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinboard_configuration::lint::{Edit, Finding, Severity};
@@ -31,13 +32,13 @@ pub struct Entry<'a> {
     pub fix: String,
 }
 
-/// What a finding has in common with those of its check that are shown together with it.
+/// What a finding has in common with those that are shown together with it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(hidden)]
 pub enum Likeness<'a> {
-    /// The fix, and the message apart from what it quotes.
+    /// The check, the severity, the fix, and the message apart from what it quotes.
     Words,
-    /// These edits remove all of them.
+    /// These edits remove all of them, whichever checks have found them.
     Fix(&'a [Edit]),
     Family(Family),
 }
@@ -61,8 +62,8 @@ pub fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
     lines.chain([rest]).collect()
 }
 
-/// Groups the like findings of each check and severity, in the order of each group's first
-/// finding.
+/// Groups the like findings, in the order of each group's first finding. In a group, the most serious
+/// one comes first.
 fn groups<'a>(
     findings: impl IntoIterator<Item = (&'a Finding, Likeness<'a>)>,
 ) -> Vec<(Likeness<'a>, Vec<&'a Finding>)> {
@@ -75,12 +76,17 @@ fn groups<'a>(
             }
             Likeness::Fix(_) | Likeness::Family(_) => Vec::new(),
         };
-        let key = (finding.id, finding.severity, likeness, words);
+        let is_by_fix = matches!(likeness, Likeness::Fix(_));
+        let kind = if is_by_fix { None } else { Some((finding.id, finding.severity)) };
+        let key = (kind, likeness, words);
         let index = *indexes.entry(key).or_insert(groups.len());
         match groups.get_mut(index) {
             Some((_, group)) => group.push(finding),
             None => groups.push((likeness, vec![finding])),
         }
+    }
+    for (_, group) in &mut groups {
+        group.sort_by_key(|finding| (Reverse(finding.severity), finding.is_loss()));
     }
     groups
 }
@@ -125,18 +131,24 @@ pub fn entries<'a>(
     (entries, text)
 }
 
-/// Counts the findings of an entry, and names the places of all but the first.
+/// Counts the findings of an entry, and names the checks and the places that the first does not have.
 fn also(group: &[&Finding], noun: &str) -> String {
     let count = group.len();
     if count == 1 {
         return String::new();
     }
     let first = group[0];
+    let other_checks = group.iter().map(|other| other.id).filter(|id| *id != first.id);
+    let other_checks: BTreeSet<_> = other_checks.map(|id| format!("`{id}`")).collect();
+    let mut findings = format!("{count} {noun}");
+    if !other_checks.is_empty() {
+        findings += &format!(", including {}", joined(other_checks, "and"));
+    }
     let mut seen = BTreeSet::from([(&first.file, first.line)]);
     let others: Vec<_> =
         group.iter().filter(|other| seen.insert((&other.file, other.line))).collect();
     if others.is_empty() {
-        return format!(" ({count} {noun})");
+        return format!(" ({findings})");
     }
     let places = if others.iter().all(|other| other.file == first.file && other.line.is_some()) {
         let lines: Vec<_> = others.iter().filter_map(|other| other.line).collect();
@@ -152,7 +164,7 @@ fn also(group: &[&Finding], noun: &str) -> String {
         });
         listed(places, MAX_PLACES)
     };
-    format!(" ({count} {noun}: also in {places})")
+    format!(" ({findings}: also in {places})")
 }
 
 /// The last line, such as "1 error, 2 warnings in 3 files". `more` is put behind the number of

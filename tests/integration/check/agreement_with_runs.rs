@@ -58,7 +58,7 @@ fn a_bug_is_reported_until_the_receiver_has_its_cure() {
             &[("edge.conf", &edge), ("hub.conf", &format!("{OPEN}{at_hub}"))],
             &["check", "--losses"],
         );
-        assert_eq!(said.contains("[old-mosquitto]"), is_reported, "{said}");
+        assert_eq!(said.contains("old-mosquitto"), is_reported, "{said}");
         assert_eq!(said.contains("fix: add `max_inflight_messages 0`"), is_reported, "{said}");
     }
 }

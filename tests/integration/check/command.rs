@@ -47,7 +47,8 @@ fn json_findings_have_id_file_and_line() {
     assert_eq!(findings[0]["id"], "loop");
     assert_eq!(findings[0]["file"], "tests/fixtures/triangle/west.conf");
     assert_eq!((&findings[0]["line"], status), (&Value::from(7), Some(1)));
-    assert_eq!(findings.as_array().expect("a list").len(), TRIANGLE.matches("]: ").count());
+    assert!(TRIANGLE.contains("1 error, 6 warnings, 2 notes"));
+    assert_eq!(findings.as_array().expect("a list").len(), 1 + 6 + 2);
 }
 
 #[test]
@@ -148,6 +149,7 @@ fn run_reports_the_findings_before_it_starts() {
     assert_eq!(report["findings"][0]["id"], "loop");
     let count = report["findings"].as_array().expect("a list").len();
     // What an old mosquitto would do says nothing about this run.
-    let of_others = checked.matches("[old-mosquitto]").count();
-    assert_eq!(count, checked.matches("]: ").count() - of_others);
+    let (json, _) = run(&["check", &path, "--losses", "--format", "json"]);
+    let all: Vec<Value> = serde_json::from_str(&json).expect("JSON");
+    assert_eq!(count, all.iter().filter(|finding| finding["id"] != "old-mosquitto").count());
 }

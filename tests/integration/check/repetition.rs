@@ -106,3 +106,21 @@ fn a_topic_begins_with_the_direction_in_which_it_arrives() {
         assert!(heading.is_some_and(|line| line.contains(first)), "{said}");
     }
 }
+
+#[test]
+fn findings_of_two_checks_share_the_fix_that_removes_both() {
+    let edge =
+        format!("{LOCAL}connection up\naddress hub:1884\ntopic t both 1\ntry_private false\n");
+    let folder = folder(&[("edge.conf", &edge), ("hub.conf", &LOCAL.replace("3 127.0.0.1", "4"))]);
+    for arguments in [&["check"][..], &["check", "--losses"]] {
+        let (said, status) = answer_in(folder.path(), arguments);
+        assert_eq!(
+            (said.matches("write `try_private true`").count(), status),
+            (1, Some(1)),
+            "{said}"
+        );
+        assert_says(&said, &["[echo]", "`retain-flag`"], &[]);
+    }
+    let (json, _) = answer_in(folder.path(), &["check", "--format", "json"]);
+    assert_says(&json, &["\"echo\"", "\"retain-flag\""], &[]);
+}

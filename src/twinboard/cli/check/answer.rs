@@ -18,7 +18,9 @@ use twinboard_configuration::compat::markers::is_about_unreadable;
 use twinboard_configuration::conf::mosquitto::{Config, Document};
 use twinboard_configuration::conf::site::{Location, Site, Source};
 use twinboard_configuration::lint::losses::Losses;
-use twinboard_configuration::lint::{self, Advised, Finding, Fix, Harm, Node, Said, Severity};
+use twinboard_configuration::lint::{
+    self, Advised, Edit, Finding, Fix, Harm, Node, Said, Severity,
+};
 use twinboard_execution::report::findings::{self, Entry, Family, Likeness};
 use twinboard_execution::report::{losses, ports};
 use twinboard_messaging::text::{SCREEN_LINE, brief, counted, listed, shortened, visible, wrapped};
@@ -140,11 +142,14 @@ fn print_sections(
     let shuts_out_clients = listed_nodes.any(|node| !node.conf.restrictions().is_empty());
     let early_ports = if shuts_out_clients { &ports } else { "" };
     let late_ports = if shuts_out_clients { "" } else { &ports };
-    let first_minor = found.partition_point(|(finding, _)| finding.harm() < Harm::Hint);
-    let (serious, minor) = found.split_at(first_minor);
-    print_findings(serious, checked);
+    let is_serious = |(finding, _): &&Found| finding.harm() < Harm::Hint;
+    let serious_fixes: BTreeSet<_> = found.iter().filter(is_serious).filter_map(edits_of).collect();
+    let (serious, minor): (Vec<_>, Vec<_>) = found.iter().partition(|found| {
+        is_serious(found) || edits_of(found).is_some_and(|edits| serious_fixes.contains(edits))
+    });
+    print_findings(&serious, checked);
     output::out_wrapped(&format!("{early_ports}{table}"));
-    print_findings(minor, checked);
+    print_findings(&minor, checked);
     print_entries((absent.map(AbsentFiles::entry).into_iter().collect(), String::new()), checked);
     output::out_wrapped(&format!("{late_ports}{trade_offs}"));
 }
@@ -245,15 +250,20 @@ fn missing_tls_files(checked: &Checked) -> BTreeSet<(&String, Option<usize>)> {
         .collect()
 }
 
+/// The edits of a finding's simulated fix.
+fn edits_of((_, fix): &Found) -> Option<&[Edit]> {
+    fix.as_ref().filter(|fix| !fix.is_correction()).map(|fix| &fix.edits[..])
+}
+
 /// Prints findings. Those that are alike become one entry.
-fn print_findings(found: &[Found], checked: &Checked) {
+fn print_findings(found: &[&Found], checked: &Checked) {
     let missing = missing_tls_files(checked);
-    let alike = found.iter().map(|(finding, fix)| {
-        let likeness = match fix {
+    let alike = found.iter().map(|found @ (finding, _)| {
+        let likeness = match edits_of(found) {
             _ if finding.harm() == Harm::OpenPort => Likeness::Family(OPEN_LISTENERS),
             _ if missing.contains(&(&finding.file, finding.line)) => Likeness::Family(TLS_FILES),
-            Some(fix) if !fix.is_correction() => Likeness::Fix(&fix.edits),
-            _ => Likeness::Words,
+            Some(edits) => Likeness::Fix(edits),
+            None => Likeness::Words,
         };
         (finding, likeness)
     });
