@@ -358,7 +358,7 @@ pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
     for (flow, line) in system.stalling_flows(link) {
         let image = flow.sender.and_then(|node| system.nodes[node].conf.image());
         if image.is_some_and(|image| STALLED_BRIDGE.is_in(image)) {
-            let fact = "the table does not show the QoS 2 messages that mosquitto 2.0.11 loses";
+            let fact = "the table does not show the QoS 2 messages that this version loses";
             gaps.push(Gap::at(link.at(line), fact));
         }
     }

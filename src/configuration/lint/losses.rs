@@ -238,15 +238,14 @@ impl<'a> Losses<'a> {
     ) -> Vec<Advice> {
         let mut advice = Vec::new();
         if let Some(cause) = row.cause() {
-            advice.push(self.advice_for_cause(row, cause, advised, prove));
+            let mut for_cause = self.advice_for_cause(row, cause, advised, prove);
+            if let Some(guess) = self.guess(row) {
+                for_cause.cause += &format!(", if {guess}");
+            }
+            advice.push(for_cause);
         }
         if let Some(stale) = self.advice_for_stale_message(row) {
             advice.push(stale);
-        }
-        if let Some(guess) = self.guess(row) {
-            for advice in &mut advice {
-                advice.cause += &format!(", if {guess}");
-            }
         }
         if let Some(doubt) = self.doubt(row) {
             for advice in &mut advice {

@@ -198,7 +198,7 @@ impl System {
         Limit::of(settings, origins.deployment.other_broker.is_none() && settings.service.is_none())
     }
 
-    /// The flows of a bridge whose receivers may drop what mosquitto 2.0.11 sends after a cut, each
+    /// The flows of a bridge whose receivers may drop what an old mosquitto sends after a cut, each
     /// with the line of a rule.
     pub(super) fn stalling_flows(&self, link: &Link<'_>) -> Vec<(Flow, usize)> {
         let limited = link.flows().filter(|flow| {

@@ -12,6 +12,7 @@ mod fix_flags;
 mod following_advice;
 mod loops;
 mod missing_files;
+mod old_versions;
 mod output_layout;
 mod repetition;
 mod rule_removals;

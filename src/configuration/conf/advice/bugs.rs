@@ -1,5 +1,8 @@
 //! The known bugs of mosquitto, with their versions and their fixes. `check` reports them, and the
 //! files for real machines get the fixes.
+//!
+//! The versions come from mosquitto's change log and from the source of its tags.
+//! The texts of `--explain burst` and `--explain old-mosquitto` repeat them.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -34,10 +37,11 @@ pub(crate) const WIDE_WINDOW: Bug<Cure> = Bug {
     cure: Cure { option: "notifications_local_only", value: "true", place: "in the bridge" },
 };
 
-/// The sending broker has it. Debian 12 installs this release.
+/// The sending broker has it. Debian 12 installs 2.0.11. [`src/database.c` of 2.0.13 counts the messages
+/// in flight correctly]
 pub(crate) const STALLED_BRIDGE: Bug<Cure> = Bug {
-    patches: Some(11..=11),
-    effect: "loses most messages of QoS 2 that were queued for a bridge",
+    patches: Some(0..=12),
+    effect: "lose most messages of QoS 2 that were queued for a bridge",
     cure: NO_LIMIT,
 };
 
@@ -48,7 +52,14 @@ pub(crate) const UNSAVED_BRIDGE: Bug<Cure> = Bug {
     cure: Cure { option: "cleansession", value: "false", place: "in the bridge" },
 };
 
-/// A broker with `per_listener_settings true` has it.
+/// Each bridge has it, whatever its session is. [Change log of 2.0.16]
+pub(crate) const EXPIRED_BRIDGE: Bug = Bug {
+    patches: Some(15..=15),
+    effect: "drops the saved messages of a bridge when it starts",
+    cure: (),
+};
+
+/// A broker with `per_listener_settings true` has it. [`lib/net_mosq.c` of 2.0.12; change log of 2.0.23]
 pub(crate) const NO_OFFLINE_QUEUES: Bug = Bug {
     patches: Some(12..=22),
     effect: "queue no messages for offline clients and bridges",
@@ -62,6 +73,15 @@ pub(crate) const KEPT_MOUNT_POINT: Bug = Bug {
 };
 
 impl<C> Bug<C> {
+    /// The releases that have it, in words: "mosquitto 2.0.0 to 2.0.12".
+    pub(crate) fn releases(&self) -> String {
+        match self.patches.clone().map(RangeInclusive::into_inner) {
+            None => "mosquitto".to_owned(),
+            Some((first, last)) if first == last => format!("mosquitto 2.0.{first}"),
+            Some((first, last)) => format!("mosquitto 2.0.{first} to 2.0.{last}"),
+        }
+    }
+
     pub(crate) fn is_in(&self, image: Image) -> bool {
         self.patches
             .as_ref()
@@ -83,12 +103,7 @@ pub(crate) fn has_wide_window(bridge: &BridgeSettings) -> bool {
 
 impl<C> fmt::Display for Bug<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let effect = self.effect;
-        match self.patches.clone().map(RangeInclusive::into_inner) {
-            None => write!(f, "mosquitto {effect}"),
-            Some((first, last)) if first == last => write!(f, "mosquitto 2.0.{first} {effect}"),
-            Some((first, last)) => write!(f, "mosquitto 2.0.{first} to 2.0.{last} {effect}"),
-        }
+        write!(f, "{} {}", self.releases(), self.effect)
     }
 }
 

@@ -18,6 +18,9 @@ const MIN_MEMORY: usize = 10_000;
 
 /// Reads the line if it is an option of the whole broker.
 pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
+    if line.option == "max_keepalive" {
+        reader.config.origins.advice.has_short_max_keepalive = line.number::<u16>() < 10;
+    }
     Ok(read_limit_option(&mut reader.config.settings.limits, line)
         || read_broker_option(reader, line)?
         || log::read(reader, line)?)

@@ -414,7 +414,7 @@ impl Change {
                 if inflight::has_qos_2(links[*link].settings, Direction::Out)
                     && links[*link].service().is_none() =>
             {
-                Some(Cost::Qos2WithoutState)
+                Some(Cost::Qos2WithoutState { may_be_old: links[*link].conf.image().is_none() })
             }
             Self::Bridge(_, BridgeOption::NoNotifications) => Some(Cost::NoStateAtAll),
             Self::Bridge(_, BridgeOption::LocalState) => Some(Cost::NoBridgeState),

@@ -8,6 +8,7 @@ use twinboard_messaging::mqtt::Topic;
 use super::Fix;
 use super::preview::NewFindings;
 use super::worse_way::RemainingWay;
+use crate::conf::advice::bugs::STALLED_BRIDGE;
 use crate::lint::checks::TWO_WAYS;
 
 /// How bad a [`Cost`] is, the mildest first. It orders both the costs of one fix and the fixes for
@@ -47,8 +48,10 @@ pub(super) enum Cost {
         to: String,
         through: String,
     },
-    /// A bridge keeps QoS 2, and no longer sends its state.
-    Qos2WithoutState,
+    /// A bridge keeps QoS 2, and no longer sends its state. The files may not show its version.
+    Qos2WithoutState {
+        may_be_old: bool,
+    },
     /// A route is gone whose bridges may never have connected.
     NoRule {
         topic: Topic,
@@ -100,7 +103,7 @@ impl Cost {
             | Self::NoReturn
             | Self::NoInflightLimit => CostLevel::Remark,
             Self::Detour { .. } => CostLevel::Detour,
-            Self::Qos2WithoutState
+            Self::Qos2WithoutState { .. }
             | Self::NoRule { .. }
             | Self::WorseWay(_)
             | Self::Duplicates
@@ -139,10 +142,13 @@ impl fmt::Display for Cost {
                 "any further broker that gets QoS 2 from there over a bridge needs that line, \
                  too. If you cannot change a broker, use QoS 1, or see `--explain burst`",
             ),
-            Self::Qos2WithoutState => f.write_str(
-                "then the remote broker no longer gets the state of the bridge. If a program \
-                 reads that, or with mosquitto 2.0.11, use QoS 1, or see `--explain burst`",
-            ),
+            Self::Qos2WithoutState { may_be_old } => {
+                write!(f, "{}. If a program reads that", Self::NoBridgeState)?;
+                if *may_be_old {
+                    write!(f, ", or with {}", STALLED_BRIDGE.releases())?;
+                }
+                f.write_str(", use QoS 1, or see `--explain burst`")
+            }
             Self::Duplicates => {
                 f.write_str("with QoS 1 instead of 2, a message can be delivered twice")
             }

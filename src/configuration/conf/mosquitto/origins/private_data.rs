@@ -72,6 +72,8 @@ pub(crate) struct Advice {
     pub corrections: Corrections,
     /// The line of `log_dest file`. The line numbers of the options have only the last `log_dest`.
     pub log_file_line: Option<usize>,
+    /// Whether `max_keepalive` is below 10. The settings lack the value for a version that ignores it.
+    pub has_short_max_keepalive: bool,
 }
 
 /// Which software the real broker is, where it runs, and how it is reached.

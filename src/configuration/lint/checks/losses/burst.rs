@@ -14,12 +14,12 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     why: "Mosquitto acknowledges and drops a message of QoS 2 while `max_inflight_messages` others are in their \
          handshakes. Its own bridge sends one too many, because it also counts the acknowledgement of its \
          connection notification as a free slot. So after a cut, every 21st message is lost, and with \
-         mosquitto 2.0.11 most of them.\n\n\
+         mosquitto 2.0.0 to 2.0.12 most of them.\n\n\
          `max_inflight_messages 0` at the receiving broker prevents both. That broker then also sends without \
          a limit, so each broker that gets QoS 2 from it over a bridge needs the line, too. Slow subscribers then cost \
          more memory, and a bridge of that broker with MQTT 5 needs `bridge_receive_maximum`.\n\n\
          If you cannot change the remote broker, write `notifications_local_only true` in the bridge, and keep \
-         the default limit. If a program there reads the bridge's state, or with mosquitto 2.0.11, give the \
+         the default limit. If a program there reads the bridge's state, or with those old versions, give the \
          rule QoS 1.\n\n\
          A full queue (`max_queued_messages`) also drops what was acknowledged, and a larger one costs more memory. \
          Mosquitto 2.1.2 has a bug that `check` neither simulates nor reports: each failed attempt of a bridge \

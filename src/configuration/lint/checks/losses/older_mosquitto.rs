@@ -8,11 +8,12 @@ use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::advice::bugs::{
-    Bug, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
+    Bug, EXPIRED_BRIDGE, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
 };
 use crate::conf::advice::inflight::Limit;
 use crate::conf::advice::version_2_0;
 use crate::conf::mosquitto::{Config, is_new_in_2_1};
+use crate::conf::site::Image;
 use crate::lint::fix::{BridgeOption, Change, proposals};
 use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
@@ -21,10 +22,11 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     id: "old-mosquitto",
     about: "what mosquitto 2.0 does differently from mosquitto 2.1",
     why: "Twinboard does what mosquitto 2.1 does. Debian 12 and Ubuntu 22.04 have mosquitto 2.0.11. It does not \
-         start with options that are new in 2.1. After a cut, it loses most of the QoS 2 messages that it has \
-         queued for a bridge, unless the receiving broker has \
-         `max_inflight_messages 0`. Before 2.0.15, a bridge with `cleansession true` is \
-         never saved. From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
+         start with options that are new in 2.1. After a cut, 2.0.0 to 2.0.12 lose most of the QoS 2 messages that \
+         they have queued for a bridge, unless the receiving broker has `max_inflight_messages 0`. Before 2.0.13, \
+         `max_keepalive` must be at least 10. Before 2.0.15, a bridge with `cleansession true` is never saved, and \
+         2.0.15 drops the saved messages of each bridge when it starts. \
+         From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
          Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
          If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
          simulate these bugs: it simulates mosquitto 1 and 2.0 as 2.0.21.\n\n\
@@ -51,24 +53,29 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
             found.add_corrected(Severity::Note, conf.at(*line), what, (conf, correction));
         }
     }
-    for conf in confs(system).filter(|conf| conf.image().is_none()) {
+    for conf in confs(system) {
         if let Some(line) = conf.lines.options.get("max_keepalive")
-            && conf.settings.limits.max_keepalive_s < 10
+            && conf.origins.advice.has_short_max_keepalive
+            && let Some(severity) =
+                severity_if(conf, |image| matches!(image, Image::V1 | Image::V2_0(..13)))
         {
-            let what =
-                stopping_old_mosquitto("mosquitto 2.0.11 refuses a `max_keepalive` below 10");
+            // [mosquitto's change log, 2.0.13]
+            let what = stopping_old_mosquitto(
+                "mosquitto before 2.0.13 refuses a `max_keepalive` below 10",
+            );
             let fix = "write at least 10, or remove the line for no limit";
-            found.add(Severity::Note, conf.at(*line), what, fix);
+            found.add(severity, conf.at(*line), what, fix);
         }
     }
     for link in links(system) {
+        let Some(severity) = severity_if(link.conf, |image| image != Image::V2_1) else { continue };
         for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
             let what = stopping_old_mosquitto(&format!(
-                "mosquitto 2.0 does not accept a topic with a space, such as `{}`",
+                "mosquitto before 2.1 does not accept a topic with a space, such as `{}`",
                 rule.pattern()
             ));
             found.add(
-                Severity::Note,
+                severity,
                 link.at(line.line),
                 what,
                 "write `+` in place of that topic level, choose a topic without a space, or install mosquitto 2.1",
@@ -93,8 +100,12 @@ fn links(system: &System) -> impl Iterator<Item = Link<'_>> {
 
 /// A bug of the broker's own version is a warning. If the files do not show the version, it is a note.
 fn severity<C>(bug: &Bug<C>, conf: &Config) -> Option<Severity> {
+    severity_if(conf, |image| bug.is_in(image))
+}
+
+fn severity_if(conf: &Config, has_bug: impl Fn(Image) -> bool) -> Option<Severity> {
     match conf.image() {
-        Some(image) => bug.is_in(image).then_some(Severity::Warning),
+        Some(image) => has_bug(image).then_some(Severity::Warning),
         None => Some(Severity::Note),
     }
 }
@@ -136,17 +147,18 @@ fn find_stalled_bridge(system: &System, links: &[Link<'_>], link: &Link<'_>, fou
             None if link.service().is_none() => Severity::Note,
             _ => return None,
         };
-        Some((severity, *line, flow.receiver))
+        Some((severity, *line))
     });
-    let Some((severity, rule_line, receiver)) =
-        with_bug.min_by_key(|(severity, line, _)| (Reverse(*severity), *line))
+    let Some((severity, rule_line)) =
+        with_bug.min_by_key(|(severity, line)| (Reverse(*severity), *line))
     else {
         return;
     };
     let what = format!("after a cut of bridge {}, {STALLED_BRIDGE}", link.settings.name);
     let fix = "give the rule QoS 1; `--explain burst` has the lines that keep QoS 2";
     found.add(severity, link.at(rule_line), what, fix);
-    if receiver.is_none() {
+    // That line at the remote broker alone would make it send more than a limited receiver accepts.
+    if flows.iter().all(|(flow, _)| flow.receiver.is_none()) {
         // An owner who has lifted this limit has probably done so at both brokers.
         let is_lifted = system.inflight_limit(link.local_node) == Limit::Lifted;
         let at_most = if is_lifted { Severity::Note } else { severity };
@@ -164,9 +176,17 @@ fn find_stalled_bridge(system: &System, links: &[Link<'_>], link: &Link<'_>, fou
 
 fn find_unsaved_bridge(link: &Link<'_>, found: &mut Findings) {
     let Link { conf, settings: bridge, .. } = link;
-    let Some(severity) = severity(&UNSAVED_BRIDGE, conf) else { return };
     let queues = link.rules_for(Direction::Out).any(|(rule, _)| rule.qos() > QoS::AtMostOnce);
-    if queues && conf.settings.persistence && bridge.cleansession && !bridge.local_cleansession {
+    if !queues || !conf.settings.persistence || bridge.local_cleansession {
+        return;
+    }
+    // Nearly each bridge would have this bug of one release, so it is reported only for its image.
+    if conf.image().is_some_and(|image| EXPIRED_BRIDGE.is_in(image)) {
+        let at = link.at(link.lines.connection);
+        found.add(Severity::Warning, at, EXPIRED_BRIDGE.to_string(), "install a newer mosquitto");
+    } else if bridge.cleansession
+        && let Some(severity) = severity(&UNSAVED_BRIDGE, conf)
+    {
         let what = format!(
             "despite `local_cleansession false` in bridge {}, {UNSAVED_BRIDGE}",
             bridge.name
@@ -189,11 +209,11 @@ mod tests {
         let expected = [
             "a.conf:1 note: mosquitto 2.0 does not know `accept_protocol_versions`, and does not start",
             "a.conf:5 note: mosquitto 2.0 does not know `bridge_receive_maximum`, and does not start",
-            "a.conf:4 note: after a cut of bridge a, mosquitto 2.0.11 loses most messages of \
+            "a.conf:4 note: after a cut of bridge a, mosquitto 2.0.0 to 2.0.12 lose most messages of \
                  QoS 2 that were queued for a bridge",
         ];
         expect(&CHECK, text, expected);
-        let refused = "a.conf:1 note: mosquitto 2.0.11 refuses a `max_keepalive` below 10, and does not start";
+        let refused = "a.conf:1 note: mosquitto before 2.0.13 refuses a `max_keepalive` below 10, and does not start";
         expect(&CHECK, "max_keepalive 0\n", [refused]);
         expect(&CHECK, "max_keepalive 10\n", [""; 0]);
         expect(&CHECK, "persistence true\nconnection a\naddress h\ntopic # in 1\n", [""; 0]);

@@ -409,7 +409,7 @@ fn a_display_follows_copies_prefixes_and_new_names() {
     let mut dialog = save_dialog::Dialog::new(&builder.files.source.folder, true);
     dialog.take_findings(&egui::Context::default());
     assert!(
-        dialog.findings[0].finding.message.contains("2.0 does not accept a topic with a space"),
+        dialog.findings[0].finding.message.contains("does not accept a topic with a space"),
         "{:?}",
         dialog.findings
     );
