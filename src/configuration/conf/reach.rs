@@ -2,7 +2,6 @@
 //! that. The answer combines the config file with the ports that the broker's container publishes.
 //! `twinboard check` shows it as a table, with one [`ListenerReach`] in each row.
 
-use twinboard_messaging::broker::is_loopback;
 use twinboard_messaging::broker::transport::{Authorities, Protocol};
 
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};
@@ -73,7 +72,8 @@ impl Config {
     }
 
     fn reach_of(&self, listener: Listener, is_text: bool) -> ListenerReach {
-        let is_open = listener.bind_address.as_deref().is_none_or(|host| !is_loopback(host));
+        let is_open = !listener.is_on_loopback()
+            && !self.origins.access.on_loopback_interface.contains(&listener.line);
         let ports = self.container().into_iter().flat_map(|container| &container.ports);
         let published = ports
             .filter(|ports| ports.inside.contains(&listener.port))

@@ -1,7 +1,7 @@
 //! Finds the remote broker of a bridge: which of several config files is meant by an address such
 //! as `localhost:1884` or `hub.example.org`. It compares only names and listeners, and asks no DNS.
 
-use twinboard_messaging::broker::{Address, is_loopback};
+use twinboard_messaging::broker::Address;
 
 use super::mosquitto::{DEFAULT_PORT, Listener};
 
@@ -22,11 +22,7 @@ impl Reachable<'_> {
 
     /// Whether other machines can reach this port.
     pub fn is_open_on(&self, port: u16) -> bool {
-        let is_open = |listener: &Listener| {
-            listener.port == port
-                && listener.bind_address.as_ref().is_none_or(|host| !is_loopback(host))
-        };
-        self.listeners.iter().any(is_open)
+        self.listeners.iter().any(|listener| listener.port == port && !listener.is_on_loopback())
     }
 
     pub(crate) fn is_bound_to(&self, address: &Address) -> bool {

@@ -77,6 +77,11 @@ pub struct Site {
     pub absent_files: Vec<(usize, String)>,
     /// The lines that name such a file by a relative path, with that path.
     pub relative_files: Vec<(usize, String)>,
+    /// The files and folders that were read outside the user's folder. The broker's machine may have
+    /// others under these paths.
+    pub outside_files: BTreeSet<String>,
+    /// Whether one of those is an `include_dir`.
+    pub includes_outside: bool,
     /// The names of its password files and ACLs, as mistakes have them.
     pub login_files: BTreeSet<String>,
     /// Whether the files show that it runs as a system service or in a container.
@@ -360,6 +365,8 @@ pub enum Lead {
     /// It is the only broker that listens on that port and does not itself connect to the address,
     /// or its name is the first part of the host.
     Guessed(usize, u16),
+    /// This broker could be meant, but that is too unlikely for a guess.
+    Unlikely(usize),
     /// Each of these brokers could be meant.
     Unclear(Vec<usize>),
     /// It is the name of a service, which only containers in the same network can look up.
@@ -377,7 +384,11 @@ impl Lead {
             Self::Told(broker, port) | Self::Named(broker, port) | Self::Guessed(broker, port) => {
                 Some((broker, port))
             }
-            Self::Unclear(_) | Self::UnknownName | Self::Outside | Self::ToldOutside => None,
+            Self::Unlikely(_)
+            | Self::Unclear(_)
+            | Self::UnknownName
+            | Self::Outside
+            | Self::ToldOutside => None,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `check` states no guess as a fact: where an address leads, what a build does, and which services run together.
 
-use crate::common::answer::{OPEN, answer, answer_in, assert_says, folder};
+use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder, shown};
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
 const CONF: &str = "/mosquitto/config/mosquitto.conf";
@@ -130,5 +130,94 @@ fn services_run_together_only_with_a_common_profile_or_without_one() {
         let (said, status) = answer_in(folder.path(), &["check"]);
         let facts = ["in the same file", "error[same-client-id]"].map(|words| said.contains(words));
         assert_eq!((facts, status), ([are_together; 2], Some(are_together.into())), "{said}");
+    }
+}
+
+#[test]
+fn a_file_that_was_read_outside_the_folder_is_an_assumption() {
+    let machine = folder(&[("empty/README", ""), ("parts/a.conf", LOCAL), ("rights", "topic #\n")]);
+    let outside = |name| shown(&machine.path().join(name));
+    for (lines, name) in [
+        ("include_dir PATH", "empty"),
+        ("include_dir PATH", "parts"),
+        ("listener 1883\ninclude_dir PATH", "empty"),
+        ("listener 1883\nallow_anonymous true\nacl_file PATH", "rights"),
+    ] {
+        let conf = lines.replace("PATH", &outside(name));
+        let said = answer(&[("mosquitto.conf", &conf)], &["check"]);
+        let assumed = format!("`{}` as this computer has", outside(name));
+        assert_says(&said, &[&assumed], &["add `listener 1883`", "warning[refuses-all]"]);
+    }
+    let mount = format!("{}:{CONF}", outside("parts/a.conf"));
+    let said = answer(&[("compose.yml", &compose("2.0.21", &[&mount]))], &["check"]);
+    assert_says(&said, &[&format!("`{}` as this computer has", outside("parts/a.conf"))], &[]);
+
+    let own = [("mosquitto.conf", "include_dir /etc/mosquitto/conf.d\n"), ("conf.d/README", "")];
+    assert_says(&answer(&own, &["check"]), &["add `listener 1883`"], &["as this computer has"]);
+}
+
+#[test]
+fn a_word_that_resembles_an_option_does_not_make_a_broker_of_another_programs_file() {
+    for (path, text, is_broker) in [
+        ("etc/dnsmasq.d/local.conf", "bind-interfaces", false),
+        ("local.conf", "bind-interfaces", false),
+        ("etc/apache2/ports.conf", "Listen 80", false),
+        ("etc/ssh/sshd_config.d/port.conf", "Port 2222", false),
+        ("etc/redis/local.conf", "port 6379", false),
+        ("etc/openvpn/server.conf", "port 1194\nuser nobody\nproto udp", false),
+        ("edge.conf", "listner 1884", true),
+        ("edge.conf", "port 1884", true),
+        ("brokers/edge.conf", "port 1884", true),
+        ("shed/edge.conf", "port 1884\npersistence true", true),
+    ] {
+        let said = answer(&[("etc/mosquitto/mosquitto.conf", LOCAL), (path, text)], &["check"]);
+        assert_eq!(!said.contains(&format!("{path} (of another program)")), is_broker, "{said}");
+    }
+}
+
+/// The expected values are the addresses on which Debian's mosquitto 2.0.11 and 2.1.2 listen.
+#[test]
+fn a_listener_on_the_loopback_interface_is_not_open_to_the_network() {
+    for (lines, is_open, at_start) in [
+        ("listener 9001 lo\nprotocol websockets", false, Some("(mosquitto 2.0 starts)")),
+        ("listener 9001 lo", false, Some("error[mistake]")),
+        ("listener 9001\nbind_interface lo", false, None),
+        ("listener 9001\nbind_interface lo\nlistener 9002\nbind_interface lo", false, None),
+        ("listener 9001 ip6-localhost", false, None),
+        ("listener 9001\nbind_interface eth0", true, None),
+        ("listener 9002\nbind_interface lo\nlistener 9001", true, None),
+        // Mosquitto 2.0 ignores the option for a WebSocket listener.
+        ("listener 9001\nbind_interface lo\nprotocol websockets", true, None),
+    ] {
+        let said = answer(&[("mosquitto.conf", &format!("{LOCAL}{lines}\n"))], &["check"]);
+        assert_eq!(said.contains("[open-listener]: port 9001"), is_open, "{lines}\n{said}");
+        assert_eq!(said.contains("does not start"), at_start.is_some(), "{lines}\n{said}");
+        assert_says(&said, at_start.as_slice(), &[]);
+    }
+}
+
+/// Without that line, Debian's mosquitto 2.0.11 listens on all addresses.
+#[test]
+fn a_websocket_listener_is_closed_with_its_socket_domain() {
+    for address in ["", "lo"] {
+        let conf = format!("{LOCAL}listener 9001 {address}\nprotocol websockets\n");
+        assert_says(&answer(&[("a.conf", &conf)], &["check"]), &["`socket_domain ipv4`"], &[]);
+    }
+}
+
+/// The ranges are those of RFC 6598, RFC 4193 and RFC 5737.
+#[test]
+fn two_brokers_that_may_bridge_to_each_other_get_a_loop_or_the_option_that_shows_it() {
+    for (of_shed, of_house, is_private) in [
+        ("100.70.1.1", "100.70.1.2", true),
+        ("[fd7a:115c::1]", "[fd7a:115c::2]", true),
+        ("pi.tail1.ts.net", "nas.tail1.ts.net", true),
+        ("203.0.113.1", "203.0.113.2", false),
+        ("a.example.org", "b.example.org", false),
+    ] {
+        let [shed, house] = [of_house, of_shed].map(|host| OPEN.to_owned() + &bridge("b", host));
+        let said = answer(&[("shed.conf", &shed), ("house.conf", &house)], &["check"]);
+        assert_eq!(said.contains("warning[loop]: if "), is_private, "{said}");
+        assert_eq!(said.contains(":1883=house`"), !is_private, "{said}");
     }
 }

@@ -23,6 +23,7 @@ use super::transport::{self, TransportOptions};
 use super::value::{Kind, Remarks, extra_word_remark, parse_in_range};
 use crate::conf::engine::Engine;
 use crate::conf::error::{Mistake, MistakeKind};
+use crate::conf::site::Image;
 
 /// With one of these options, other brokers connect to this one.
 const PARTNER_OPTIONS: [&str; 6] = [
@@ -33,6 +34,9 @@ const PARTNER_OPTIONS: [&str; 6] = [
     "cluster_secret",
     "cluster_seeds",
 ];
+
+/// The names of the loopback interface on Linux, and on macOS and BSD.
+pub(super) const LOOPBACK_INTERFACES: [&str; 2] = ["lo", "lo0"];
 
 /// The advice for an option that opens the default listener beside others. To move it closes that port.
 pub(super) const KEEP_DEFAULT_PORT: &str = "it opens port 1883: if clients use that, add `listener 1883` \
@@ -390,17 +394,15 @@ impl Listeners {
     fn check_tls_port(&self, reader: &mut ConfReader<'_>) {
         let first_tls_line =
             |index| self.transports_of(Some(index)).find_map(TransportOptions::first_line);
-        let is_secured_otherwise = |index, line| {
-            let is_default = self.default == Some(index);
-            let section =
-                if is_default { reader.order.sections.default_listener } else { Some(line) };
-            let has = |option| reader.order.last.contains_key(&(section, option));
+        let is_secured_otherwise = |index| {
+            let has =
+                |option| reader.order.last.contains_key(&(self.section(index, reader), option));
             has("psk_hint") || has("enable_proxy_protocol")
         };
         let plain = self.on_tcp().find(|listener| {
             listener.port == TLS_PORT
                 && first_tls_line(listener.index).is_none()
-                && !is_secured_otherwise(listener.index, listener.line)
+                && !is_secured_otherwise(listener.index)
         });
         let with_tls = self
             .on_tcp()
@@ -426,6 +428,7 @@ impl Listeners {
         self.check_tls_port(reader);
         let text_listeners = self.find_text_listeners(reader);
         self.finish_transports(reader);
+        self.check_loopback_interfaces(reader);
         self.check_port_conflicts(reader);
         self.check_option_above_listeners(reader);
         self.set_limits(&mut reader.config.settings);
@@ -443,6 +446,38 @@ impl Listeners {
             (0..self.found.len()).filter(|index| text_listeners.contains(&self.found[*index].line));
         reader.config.origins.settings.text_listeners = indexes.collect();
         reader.config.listeners = self.found;
+    }
+
+    /// Notes the listeners that `bind_interface` keeps on the loopback, and reports those that have that
+    /// interface as their address. Before mosquitto 2.1, a WebSocket listener ignores the former, and
+    /// accepts the latter. [Tried with mosquitto 2.0.11 and 2.1.2]
+    fn check_loopback_interfaces(&self, reader: &mut ConfReader<'_>) {
+        for (index, listener) in self.found.iter().enumerate() {
+            let is_websocket = listener.transport.protocol == Protocol::WebSockets;
+            let interface = reader.order.last.get(&(self.section(index, reader), "bind_interface"));
+            if interface.is_some_and(|(line, _)| LOOPBACK_INTERFACES.contains(&line.value))
+                && (!is_websocket || reader.config.image() == Some(Image::V2_1))
+            {
+                reader.config.origins.access.on_loopback_interface.insert(listener.line);
+            }
+            let Some(address) = listener.bind_address.as_deref() else { continue };
+            let is_accepted = is_websocket && reader.config.is_before_2_1();
+            if LOOPBACK_INTERFACES.contains(&address) && !is_accepted {
+                let what = format!("`{address}` is the name of an interface, and not an address");
+                let more = listener.further_advice_for_loopback();
+                let note = Mistake::refused(what, format!("write `127.0.0.1` in its place{more}"));
+                reader.config.notes.push(reader.mistake(&reader.line(listener.line), note));
+            }
+        }
+    }
+
+    /// The line that begins the section with the options of a listener.
+    fn section(&self, index: usize, reader: &ConfReader<'_>) -> Option<usize> {
+        if self.default == Some(index) {
+            reader.order.sections.default_listener
+        } else {
+            Some(self.found[index].line)
+        }
     }
 
     /// Reports listeners that need the same port on the same address.

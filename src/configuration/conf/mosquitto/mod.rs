@@ -104,6 +104,25 @@ impl Listener {
     pub(crate) fn new(port: u16, bind_address: Option<String>, line: usize) -> Self {
         Self { port, bind_address, line, transport: Transport::default() }
     }
+
+    /// The end of the advice to give it the address 127.0.0.1. With that alone, a WebSocket listener of
+    /// Debian's mosquitto 2.0.11 listens on all addresses.
+    pub(crate) fn further_advice_for_loopback(&self) -> &'static str {
+        if self.transport.protocol == twinboard_messaging::broker::transport::Protocol::WebSockets {
+            ", and `socket_domain ipv4` below it"
+        } else {
+            ""
+        }
+    }
+
+    /// Whether its address keeps other machines out.
+    pub(crate) fn is_on_loopback(&self) -> bool {
+        self.bind_address.as_deref().is_some_and(|host| {
+            twinboard_messaging::broker::is_loopback(host)
+                || listener::LOOPBACK_INTERFACES.contains(&host)
+                || matches!(host, "ip6-localhost" | "ip6-loopback" | "localhost.localdomain")
+        })
+    }
 }
 
 /// The content of a conf file. Options that are not in the file have mosquitto's defaults.
@@ -183,8 +202,14 @@ impl Config {
             self.listeners.is_empty() && self.lines.options.contains_key("listener");
         has_unread_line
             || self.has_unseen_main_file()
-            || !self.origins.unread.includes.is_empty()
+            || self.may_include_unseen_files()
             || self.origins.unread.options.iter().any(|(_, option)| option.starts_with("listener."))
+    }
+
+    /// Whether an `include_dir` could not be read, or was read outside the user's folder.
+    pub(crate) fn may_include_unseen_files(&self) -> bool {
+        !self.origins.unread.includes.is_empty()
+            || self.site().is_some_and(|site| site.includes_outside)
     }
 
     /// The names of the main file and the included files. A name may occur more than once.

@@ -19,6 +19,10 @@ const EXAMPLES: [&str; 12] = [
 const TEMPLATES: [&str; 7] = ["template", "templates", "tmpl", "tpl", "j2", "jinja", "erb"];
 /// Brokers whose config files look like those of mosquitto.
 const OTHER_BROKERS: [&str; 4] = ["rsmb", "moquette", "flashmq", "nanomq"];
+/// Options of mosquitto that many other programs have, too.
+const COMMON_OPTIONS: [&str; 6] = ["address", "password", "port", "protocol", "user", "username"];
+/// Words with which a path says that its file is for a broker.
+const BROKER_WORDS: [&str; 6] = ["mosquitto", "mqtt", "broker", "brokers", "bridge", "bridges"];
 /// Words that mark a [variant](super::variants).
 const VARIANTS: [&str; 22] = [
     "dev",
@@ -123,7 +127,7 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     let is_of_broker = !is_of_emqx
         && ((file.contains("mosquitto") && !is_in_other_language(&lines))
             || vernemq::as_conf(text).is_some()
-            || has_mosquitto_options(&lines)
+            || has_mosquitto_options(path, &lines)
             || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
     let is_example =
         has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf");
@@ -202,18 +206,25 @@ fn is_acl(lines: &[Line<'_>]) -> bool {
 }
 
 /// Whether most lines are options of mosquitto, or one is typical of it. In a very short file,
-/// misspelled options count, too.
-fn has_mosquitto_options(lines: &[Line<'_>]) -> bool {
+/// misspelled options count, too. Those and [`COMMON_OPTIONS`] are enough only in a likely place.
+fn has_mosquitto_options(path: &str, lines: &[Line<'_>]) -> bool {
     let option_lines = lines.iter().filter(|line| {
+        // Each option of mosquitto has a value.
+        let may_be_misspelled = lines.len() < 4 && !line.value.is_empty();
         let is_known = options::find(line.name()).is_some()
-            || (lines.len() < 4 && options::similar(line.name()).is_some());
+            || (may_be_misspelled && options::similar(line.name()).is_some());
         let has_other_syntax = line.value.starts_with('=')
             || line.option.contains(['=', ':'])
             || line.text.ends_with(';');
         is_known && !has_other_syntax
     });
-    option_lines.clone().any(|line| matches!(line.name(), "listener" | "allow_anonymous"))
-        || 2 * option_lines.count() > lines.len()
+    let names: Vec<_> = option_lines.map(Line::name).collect();
+    if names.iter().any(|name| matches!(*name, "listener" | "allow_anonymous")) {
+        return true;
+    }
+    let is_telling = |name: &&str| options::find(name).is_some() && !COMMON_OPTIONS.contains(name);
+    let is_likely_place = !path.contains('/') || has_word(path, &BROKER_WORDS);
+    2 * names.len() > lines.len() && (is_likely_place || names.iter().any(is_telling))
 }
 
 /// Whether a line has the placeholder of a template. One in a secret does not count.

@@ -151,6 +151,8 @@ impl Found {
             image_files: self.image_files(),
             absent_files: self.absent_files(),
             relative_files: self.relative_files(),
+            outside_files: self.outside_files(),
+            includes_outside: self.includes_outside(),
             login_files: self.conf.origins.access.files.clone(),
             is_deployed: self.is_deployed(),
             store_rival,

@@ -5,7 +5,7 @@
 //! ports. The answer is a [`Lead`], which also says how certain it is. Where the files leave it
 //! unclear, the user decides with `--address`.
 
-use core::net::Ipv4Addr;
+use core::net::{IpAddr, Ipv4Addr};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
@@ -93,11 +93,8 @@ pub(super) fn map(
 }
 
 /// Counts a name that matches only in its first part as a guess, and takes back each guess that would
-/// give a broker a second host. Returns the addresses of those, each with the index of that broker.
-pub(super) fn review_guesses(
-    brokers: &[Found],
-    leads: &mut [BTreeMap<Address, Lead>],
-) -> BTreeSet<(Address, usize)> {
+/// give a broker a second host.
+pub(super) fn review_guesses(brokers: &[Found], leads: &mut [BTreeMap<Address, Lead>]) {
     let mut hosts: BTreeMap<usize, BTreeSet<String>> = BTreeMap::new();
     for (address, lead) in leads.iter().flatten() {
         if let Some((broker, _)) = lead.broker()
@@ -107,7 +104,6 @@ pub(super) fn review_guesses(
             hosts.entry(broker).or_default().insert(host.to_owned());
         }
     }
-    let mut withdrawn = BTreeSet::new();
     for (address, lead) in leads.iter_mut().flatten() {
         if let Lead::Named(broker, port) = *lead
             && has_only_first_part(&brokers[broker], &address.host)
@@ -116,11 +112,9 @@ pub(super) fn review_guesses(
         }
         let Lead::Guessed(broker, _) = *lead else { continue };
         if names_a_machine(address) && hosts[&broker].len() > 1 {
-            *lead = Lead::Outside;
-            withdrawn.insert((address.clone(), broker));
+            *lead = Lead::Unlikely(broker);
         }
     }
-    withdrawn
 }
 
 /// Whether the host is the same machine for each bridge. A number is the port of `address HOST PORT`.
@@ -259,21 +253,26 @@ impl HostMap<'_> {
     }
 
     /// Looks for a broker on another machine that has this port open, and that does not itself
-    /// connect to the address. In a chain from an edge over a hub to a cloud, the cloud is not the edge.
+    /// connect to the address. In a chain from an edge over a hub to a cloud, the cloud is not the edge,
+    /// so a broker whose bridge may lead back is unlikely to have a public address.
     fn guess_by_port(&self, address: &Address, from: usize) -> Option<Lead> {
         let possible = self.with_port(address.port).filter(|target| {
             let broker = &self.brokers[target.broker];
-            let may_lead_back = broker.addresses().any(|other| {
-                self.listener_behind(from, other.port).is_some()
-                    && service::find(&other.host).is_none()
-            });
             reachable(broker).is_open_on(target.port)
-                && (is_private(&address.host) || !may_lead_back)
                 && !is_bound_elsewhere(broker, target.port, &address.host)
                 && broker.addresses().all(|other| other != address)
                 && !broker.shares_compose_project(&self.brokers[from])
         });
-        choose(possible, from, Lead::Guessed)
+        let may_lead_back = |target: &Target| {
+            self.brokers[target.broker].addresses().any(|other| {
+                self.listener_behind(from, other.port).is_some()
+                    && service::find(&other.host).is_none()
+            })
+        };
+        let (likely, unlikely): (Vec<_>, Vec<_>) =
+            possible.partition(|target| is_private(&address.host) || !may_lead_back(target));
+        choose(likely.into_iter(), from, Lead::Guessed)
+            .or_else(|| Some(Lead::Unlikely(unlikely.first()?.broker)))
     }
 
     fn with_name(&self, host: &str) -> impl Iterator<Item = usize> {
@@ -296,13 +295,16 @@ impl HostMap<'_> {
     }
 }
 
-/// Whether a host can only be in a local network.
+/// Whether a host can only be in a local network or a VPN.
 fn is_private(host: &str) -> bool {
-    match host.parse::<Ipv4Addr>() {
-        Ok(ip) => ip.is_private() || ip.is_link_local(),
-        Err(_) => host.rsplit_once('.').is_none_or(|(_, end)| {
-            ["local", "lan", "home", "internal", "arpa", "box"].contains(&end)
-        }),
+    const DOMAINS: [&str; 7] = [".local", ".lan", ".home", ".internal", ".arpa", ".box", ".ts.net"];
+    match host.parse() {
+        // VPNs such as Tailscale use the shared addresses of RFC 6598.
+        Ok(IpAddr::V4(ip)) => {
+            ip.is_private() || ip.is_link_local() || matches!(ip.octets(), [100, 64..128, ..])
+        }
+        Ok(IpAddr::V6(ip)) => ip.is_unique_local() || ip.is_unicast_link_local(),
+        Err(_) => !host.contains('.') || DOMAINS.iter().any(|domain| host.ends_with(domain)),
     }
 }
 
@@ -310,7 +312,7 @@ fn is_private(host: &str) -> bool {
 fn is_bound_elsewhere(broker: &Found, port: u16, host: &str) -> bool {
     let mut listeners = broker.conf.listeners.iter().filter(|listener| listener.port == port);
     let Ok(wanted) = host.parse::<Ipv4Addr>() else { return false };
-    wanted.is_private()
+    is_private(host)
         && listeners.all(|listener| {
             let bound =
                 listener.bind_address.as_ref().and_then(|host| host.parse::<Ipv4Addr>().ok());

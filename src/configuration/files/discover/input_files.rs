@@ -1,11 +1,19 @@
 //! Sorts the files that a broker reads besides its config, such as certificates and password files:
-//! which are absent here, which only its image can have, and which depend on its working folder.
+//! which are absent here, which are outside the user's folder, which only its image can have, and
+//! which depend on its working folder.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use twinboard_messaging::text::with_slashes;
 
 use super::Found;
 use super::store::is_in_installation;
 use crate::conf::characters::first_odd;
 use crate::conf::mosquitto::value::{Content, Kind};
-use crate::conf::mosquitto::{Document, Entry};
+use crate::conf::mosquitto::{Document, Entry, parse_lines};
+use crate::conf::paths::clean;
+use crate::conf::site::Source;
 
 fn names_tls_file(entry: &Entry<'_>) -> bool {
     entry.option.is_some_and(|option| option.is_for_tls && matches!(option.kind, Kind::Path(_)))
@@ -71,6 +79,29 @@ impl Found {
                 && !is_settled
                 && (is_deployed || names_tls_file(entry) && self.paths.find(path).is_ok())
         })
+    }
+
+    fn is_outside(&self, path: &Path) -> bool {
+        !clean(path).starts_with(&self.paths.tree.root)
+    }
+
+    /// The folders of its `include_dir` lines, as far as they are here.
+    fn include_folders(&self) -> impl Iterator<Item = PathBuf> {
+        let includes = parse_lines(&self.text).filter(|line| line.option == "include_dir");
+        includes.filter_map(|line| self.paths.find(line.words().next()?).ok())
+    }
+
+    pub(super) fn includes_outside(&self) -> bool {
+        self.include_folders().any(|folder| self.is_outside(&folder))
+    }
+
+    /// See [`Site::outside_files`](crate::conf::site::Site::outside_files).
+    pub(super) fn outside_files(&self) -> BTreeSet<String> {
+        let named = self.secret_files(|_| true);
+        let named = named.iter().filter_map(|(_, path)| self.paths.find(path).ok());
+        let main = (self.source == Source::File).then(|| self.path.clone());
+        let read = named.chain(self.include_folders()).chain(main);
+        read.filter(|path| self.is_outside(path)).map(|path| with_slashes(&path)).collect()
     }
 
     /// The lines that name a file to read, which is not here and which the container's image may

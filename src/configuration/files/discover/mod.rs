@@ -69,8 +69,6 @@ pub struct Project {
     pub mistakes: Vec<Mistake>,
     /// What the user has said about addresses that no bridge has.
     unused: Vec<KnownAddress>,
-    /// The addresses that fit the broker with this index, as another host does.
-    second_hosts: BTreeSet<(Address, usize)>,
 }
 
 /// What the user says where the files leave a choice.
@@ -161,7 +159,7 @@ impl Project {
         project.check_choices(choices)?;
         store::check(&mut project.brokers);
         let mut leads = hosts::map(&project.brokers, &choices.addresses, &other_hosts);
-        project.second_hosts = hosts::review_guesses(&project.brokers, &mut leads);
+        hosts::review_guesses(&project.brokers, &mut leads);
         let rivals =
             store::rivals(&project.brokers, &trees.iter().flat_map(|(_, only)| only).collect());
         for ((broker, leads), store_rival) in project.brokers.iter_mut().zip(leads).zip(rivals) {
@@ -291,8 +289,8 @@ impl Project {
             ));
         }
         lines.extend(self.guesses());
-        for (address, broker) in self.second_hosts.iter().take(MAX_LISTED) {
-            let name = &self.brokers[*broker].name;
+        for (address, broker) in self.unlikely().into_iter().take(MAX_LISTED) {
+            let name = &self.brokers[broker].name;
             lines.push(format!("If {address} is {name}, add `--address {address}={name}`."));
         }
         for UnclearAddress { address, bridge, brokers } in self.unclear() {
@@ -313,6 +311,19 @@ impl Project {
             ));
         }
         lines
+    }
+
+    /// The addresses that count as outside the folder, each with the index of a broker that may have it.
+    fn unlikely(&self) -> BTreeSet<(&Address, usize)> {
+        let mut all = BTreeSet::new();
+        for broker in &self.brokers {
+            for address in broker.addresses() {
+                if let Lead::Unlikely(other) = broker.lead(address) {
+                    all.insert((address, *other));
+                }
+            }
+        }
+        all
     }
 
     /// A remark for each address whose broker was guessed.

@@ -140,7 +140,7 @@ fn notes(system: &System) -> impl Iterator<Item = &Mistake> {
 fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
     let site = conf.site()?;
     let refuses_all = mistake.kind == MistakeKind::RefusesAll;
-    if refuses_all && !conf.origins.unread.includes.is_empty() {
+    if refuses_all && conf.may_include_unseen_files() {
         return Some((Severity::Note, "an included file has the logins".to_owned()));
     }
     if let Some(script) = site.script_for_logins(mistake) {

@@ -43,6 +43,8 @@ impl MoreSettings {
 pub struct AccessSources {
     /// The line that decides how clients log in, by the line of their listener.
     pub logins: BTreeMap<usize, usize>,
+    /// The lines of the listeners that `bind_interface` keeps on the loopback.
+    pub on_loopback_interface: BTreeSet<usize>,
     /// The line with `per_listener_settings true`.
     pub per_listener: Option<usize>,
     /// The line of a certificate without its key, or of a key without its certificate, by the line

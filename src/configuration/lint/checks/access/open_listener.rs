@@ -88,7 +88,8 @@ fn how_to_close(conf: &Config, reach: &ListenerReach, is_bridge_target: bool) ->
         ),
         None if is_in_container => String::new(),
         None => format!(
-            ". For this machine only, without a container, write `listener {port} 127.0.0.1`"
+            ". For this machine only, without a container, write `listener {port} 127.0.0.1`{}",
+            reach.listener.further_advice_for_loopback()
         ),
     };
     let place = if is_in_container && !has_users { " that the container can read" } else { "" };
