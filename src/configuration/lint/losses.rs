@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use twinboard_messaging::broker::event::DropReason;
+use twinboard_messaging::mqtt::Direction;
 use twinboard_messaging::program::state::group_digits;
 use twinboard_messaging::text::counted;
 
@@ -173,32 +174,41 @@ impl<'a> Losses<'a> {
         self.faults().filter(|row| row.outcome.is_some()).count()
     }
 
-    /// The brokers that keep a queue in this row, each with the limit of that queue in words. The
-    /// bridges of Twinboard's broker refuse messages instead of losing them.
+    /// The brokers that keep a queue in this row, each with the limit of that queue in words.
     pub fn queue_limits(&self, row: &Row) -> Vec<(String, String)> {
-        let of_node = |node: &Node| Some((node.name.clone(), queue_limit(&node.conf)?));
-        match &row.subject {
+        let queues = match &row.subject {
             Subject::Broker { node, .. }
                 if row.outcome.is_some_and(|outcome| outcome.lost == 0) =>
             {
-                Vec::from_iter(of_node(&self.system.nodes[*node]))
+                vec![Queue::of(&self.system.nodes[*node])]
             }
             Subject::Broker { .. } => Vec::new(),
             Subject::Bridge { link, ways } => {
                 let link = &self.previews.links[*link];
-                let limits = ways.iter().filter(|way| way.queues()).filter_map(|way| {
-                    match link.sender(way.direction).map(|node| &self.system.nodes[node]) {
-                        Some(node) if node.conf.settings.limits.like_mosquitto => of_node(node),
-                        None if link.service().is_none() && !link.settings.peer => Some((
-                            link.settings.addresses.first()?.to_string(),
-                            default_queue_limit(),
-                        )),
-                        _ => None,
-                    }
-                });
-                limits.collect()
+                let queueing = ways.iter().filter(|way| way.queues());
+                queueing.flat_map(|way| self.queues_on_the_way(link, way.direction)).collect()
             }
-        }
+        };
+        queues
+            .into_iter()
+            .filter_map(|queue| Some((queue.broker.clone(), queue.words()?)))
+            .collect()
+    }
+
+    /// The queue of the sender, and that of the receiver if it is shorter: after a cut, the backlog
+    /// fills the queues of its subscribers. Twinboard's broker refuses messages instead of losing them.
+    fn queues_on_the_way(&self, link: &Link<'_>, direction: Direction) -> Vec<Queue> {
+        let queue_at = |end: Option<usize>| match end.map(|node| &self.system.nodes[node]) {
+            Some(node) if node.conf.settings.limits.like_mosquitto => Some(Queue::of(node)),
+            None if link.service().is_none() && !link.settings.peer => {
+                Some(Queue::by_default(link.settings.addresses.first()?.to_string()))
+            }
+            _ => None,
+        };
+        let sender = queue_at(link.sender(direction));
+        let receiver = queue_at(link.sender(direction.opposite()))
+            .filter(|receiver| sender.as_ref().is_none_or(|sender| receiver.is_shorter(sender)));
+        sender.into_iter().chain(receiver).collect()
     }
 
     /// The rest of the sentence "a crash loses …", if the row is a trade-off.
@@ -467,29 +477,54 @@ impl<'a> Losses<'a> {
     }
 }
 
-/// How much a broker queues for one receiver; none if it has no limit.
-fn queue_limit(conf: &Config) -> Option<String> {
-    const QUEUE_OF_VERSION_1: usize = 100;
-    let limits = &conf.settings.limits;
-    let has_old_default =
-        conf.image() == Some(Image::V1) && !conf.lines.options.contains_key("max_queued_messages");
-    let messages = if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages };
-    let all = [(messages, "messages"), (limits.max_queued_bytes, "bytes")];
-    let set = all.into_iter().filter(|(most, _)| *most > 0);
-    let amounts = set
-        .map(|(most, unit)| format!("{} {unit} (`max_queued_{unit}`)", group_digits(most as u64)));
-    let amount = amounts.reduce(|first, second| format!("{first} or {second}"))?;
-    Some(if !limits.like_mosquitto {
-        amount + " for an offline client"
-    } else if conf.has_unseen_main_file()
-        && !conf.lines.options.keys().any(|option| option.starts_with("max_queued_"))
-    {
-        default_queue_limit()
-    } else {
-        amount
-    })
+/// How much a broker queues for one receiver. An amount of 0 means no limit.
+struct Queue {
+    broker: String,
+    messages: usize,
+    bytes: usize,
+    /// Whether the files do not show the broker's settings.
+    is_assumed: bool,
+    like_mosquitto: bool,
 }
 
-fn default_queue_limit() -> String {
-    format!("{} messages by default (`max_queued_messages`)", group_digits(USUAL_QUEUE as u64))
+impl Queue {
+    fn by_default(broker: String) -> Self {
+        Self { broker, messages: USUAL_QUEUE, bytes: 0, is_assumed: true, like_mosquitto: true }
+    }
+
+    fn of(Node { name, conf, .. }: &Node) -> Self {
+        const QUEUE_OF_VERSION_1: usize = 100;
+        let Config { settings, lines, .. } = conf;
+        let limits = &settings.limits;
+        let is_written = lines.options.keys().any(|option| option.starts_with("max_queued_"));
+        if limits.like_mosquitto && conf.has_unseen_main_file() && !is_written {
+            return Self::by_default(name.clone());
+        }
+        let has_old_default =
+            conf.image() == Some(Image::V1) && !lines.options.contains_key("max_queued_messages");
+        Self {
+            broker: name.clone(),
+            messages: if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages },
+            bytes: limits.max_queued_bytes,
+            is_assumed: false,
+            like_mosquitto: limits.like_mosquitto,
+        }
+    }
+
+    /// Whether one of its limits is lower than that of the other queue.
+    fn is_shorter(&self, other: &Self) -> bool {
+        let is_lower = |own: usize, others: usize| own > 0 && (others == 0 || own < others);
+        is_lower(self.messages, other.messages) || is_lower(self.bytes, other.bytes)
+    }
+
+    /// None if it has no limit.
+    fn words(&self) -> Option<String> {
+        let assumed = if self.is_assumed { " by default" } else { "" };
+        let all = [(self.messages, "messages"), (self.bytes, "bytes")];
+        let amounts = all.into_iter().filter(|(most, _)| *most > 0).map(|(most, unit)| {
+            format!("{} {unit}{assumed} (`max_queued_{unit}`)", group_digits(most as u64))
+        });
+        let amount = amounts.reduce(|first, second| format!("{first} or {second}"))?;
+        Some(if self.like_mosquitto { amount } else { amount + " for an offline client" })
+    }
 }

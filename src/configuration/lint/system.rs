@@ -266,10 +266,13 @@ impl System {
         found
     }
 
-    /// Whether a message that goes out with this QoS ends the bridge's connection. With MQTT 5, the
-    /// remote broker announces its maximum, and the bridge keeps to it.
+    /// Whether a message that goes out with this QoS can end the bridge's connection. With MQTT 5, the
+    /// remote broker announces its maximum, but mosquitto does not lower what it has queued before the
+    /// first CONNACK. [mosquitto 2.0.0 to 2.1.2, `src/database.c`]
     pub(super) fn refuses_qos(&self, link: &Link<'_>, qos: QoS) -> bool {
-        link.settings.level != ProtocolLevel::V5
+        let sends_old_queue =
+            link.conf.settings.limits.like_mosquitto && link.has_persistent_session(Direction::Out);
+        (link.settings.level != ProtocolLevel::V5 || sends_old_queue)
             && self.remote_limits(link).is_some_and(|limits| limits.max_qos < qos)
     }
 

@@ -593,12 +593,7 @@ fn a_higher_qos_is_not_applied_where_a_second_address_or_a_later_bridge_refuses_
         (RULE, on("10.0.0.9:1999 far:1885", "topic a out 2"), "max_qos 0", true),
         (RULE, on("far:1885", "topic a out 0"), "max_qos 0", false),
         (RULE, on("far:1885", "topic a out 1"), "max_qos 1", false),
-        (
-            RULE,
-            on("far:1885", "topic a out 1\nbridge_protocol_version mqttv50"),
-            "max_qos 0",
-            false,
-        ),
+        (RULE, on("far:1885", "topic a out 1\nbridge_protocol_version mqttv50"), "max_qos 0", true),
     ] {
         let said = of_three(of_bridge, &of_hub, of_far, &["check", "--losses"]);
         assert_eq!(said.contains(HARM), is_harmful, "{said}");

@@ -11,6 +11,7 @@ mod containers_and_services;
 mod fix_flags;
 mod following_advice;
 mod loops;
+mod losing_limits;
 mod missing_files;
 mod old_versions;
 mod output_layout;

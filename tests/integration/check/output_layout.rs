@@ -527,7 +527,8 @@ fn a_queue_is_kept_only_up_to_its_limit() {
         ("topic t out 1\nmax_queued_messages 5000", Some("`a` keeps only 5,000 messages")),
         ("topic t out 1\nmax_queued_bytes 90000", Some("or 90,000 bytes")),
         ("topic t in 1", Some("`far:1883` keeps only 1,000 messages by default")),
-        ("topic t out 1\nmax_queued_messages 0", None),
+        ("topic t out 1\nmax_queued_messages 0", Some("`far:1883` keeps only 1,000")),
+        ("topic t out 0\nmax_queued_messages 0", None),
     ] {
         let conf = format!("{LOCAL}{SAVES}connection up\naddress far\n{lines}\n");
         for arguments in [&["check"][..], &["check", "--losses"]] {

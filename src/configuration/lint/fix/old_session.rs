@@ -1,7 +1,6 @@
 //! Finds the fixes that a bridge's persistent session defeats. A simulation begins with empty
 //! brokers, but the real ones may have run with the old files.
 
-use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction};
 
 use super::{BridgeOption, Change};
@@ -56,10 +55,9 @@ fn keeps_subscription(link: &Link<'_>, old: &BridgeRule, new: Option<&BridgeRule
 /// A saved message keeps the QoS for which the remote broker ends each connection.
 fn keeps_refused_message(system: &System, link: &Link<'_>, old: &BridgeRule) -> bool {
     old.goes(Direction::Out)
-        && link.settings.level != ProtocolLevel::V5
         && link.conf.settings.persistence
         && link.has_persistent_session(Direction::Out)
-        && system.remote_limits(link).is_some_and(|limits| old.qos() > limits.max_qos)
+        && system.refuses_qos(link, old.qos())
 }
 
 /// When a subscription is repeated, mosquitto 2.0 renews its QoS, but not its options, such as

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::lint::fix::Change;
 use crate::lint::routing::{Hop, Walks};
+use crate::lint::system::Link;
 use crate::lint::{Check, Findings, Severity, System};
 
 pub(in crate::lint::checks) static CHECK: Check = Check {
@@ -14,12 +16,18 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
     about: "a rule for topics that the remote broker refuses",
     why: "Topics under `$SYS` belong to the broker. It refuses what clients and bridges publish there, except \
          `$SYS/broker/connection/…/state`. An ACL applies to a bridge as to any client. With MQTT 3.1.1 the message \
-         is still acknowledged, so the sender reports nothing.",
+         is still acknowledged, so the sender reports nothing.\n\n\
+         A message above the remote broker's `max_qos` ends the connection, and is sent again in the next one. With \
+         MQTT 5, mosquitto lowers the QoS, but not of a message that it has queued between its start and the \
+         bridge's first connection.",
     find,
 };
 
 fn find(system: &System, found: &mut Findings) {
     let (walks, links) = found.walks(system);
+    for link in links.iter().filter(|link| !walks.refused.contains_key(&link.number)) {
+        report_early_messages(system, link, found);
+    }
     // A topic that was not tried might pass.
     if !walks.is_complete {
         return;
@@ -67,6 +75,28 @@ fn find(system: &System, found: &mut Findings) {
         found.add(Severity::Warning, link.rule_at(hop.rule), what, fix);
         if hop.qos > max_qos {
             found.propose([Change::qos(link, hop.rule, max_qos)]);
+        }
+    }
+}
+
+/// Reports the rules above `max_qos` of a bridge with MQTT 5. The test messages do not show those,
+/// because they are published after the bridge has connected.
+fn report_early_messages(system: &System, link: &Link<'_>, found: &mut Findings) {
+    let Some(limits) = system.remote_limits(link) else { return };
+    if link.settings.level != ProtocolLevel::V5 {
+        return;
+    }
+    for (index, rule) in link.settings.rules.subscribing(Direction::Out) {
+        if system.refuses_qos(link, rule.qos()) {
+            let what = format!(
+                "the remote broker refuses {} (`max_qos`), so such a message blocks bridge {} if it \
+                 is queued before the first connection",
+                rule.qos(),
+                link.settings.name
+            );
+            let fix = format!("give the rule {}", limits.max_qos);
+            found.add(Severity::Warning, link.rule_at(index), what, fix);
+            found.propose([Change::qos(link, index, limits.max_qos)]);
         }
     }
 }
