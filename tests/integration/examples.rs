@@ -19,6 +19,7 @@ use twinboard::world::Snapshot;
 use twinboard_execution::run::story::{Fate, Subject};
 use twinboard_execution::verdict::journey::HopState;
 use twinboard_execution::world::reading::lost_states::lost_states;
+use twinboard_execution::world::reading::recovery::{Recovery, last_start};
 use twinboard_execution::world::reading::{loss_text, truth};
 
 use crate::common::client::{Client, ClientEvent};
@@ -309,6 +310,17 @@ fn a_board_that_comes_back_leaves_the_place_to_the_example() {
     let snapshot = world.snapshot();
     assert!(snapshot.successor(&NodeName::new(CARD1)).is_some());
     assert_eq!(lost_states(snapshot), []);
+    // The example has kept running, so the board's start has restored nothing to it.
+    let recovery = Recovery::new(snapshot, last_start(snapshot).expect("a start"));
+    assert!(recovery.tiles().all(|tile| tile.program.as_str() != CARD1));
+    assert!(!recovery.starts.is_last_action(snapshot));
+
+    drop(example);
+    world.wait_until("it has left", |now| now.successor(&NodeName::new(CARD1)).is_none());
+    act(&mut world, CARD1, Action::Start);
+    world.wait_until("it has started", |now| last_start(now) != Some(&recovery.starts.last));
+    let next = Recovery::new(world.snapshot(), last_start(world.snapshot()).expect("a start"));
+    assert_eq!(next.starts.all().count(), 1);
     world.end();
 }
 
@@ -326,7 +338,7 @@ fn client_as_card_2(world: &mut World) -> Client {
 /// All sensors are OK, perhaps except sensor 5.
 fn publish_unretained(client: &mut Client, is_5_ok: bool) {
     let states = (1..=6).map(|it| (format!("sensor_{it}"), it != 5 || is_5_ok));
-    let payload = serde_json::Value::from_iter(states).to_string();
+    let payload = states.collect::<serde_json::Value>().to_string();
     client.publish("sensors/all", &payload, QoS::AtMostOnce, false).expect("it publishes");
 }
 

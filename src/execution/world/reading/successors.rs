@@ -2,6 +2,7 @@
 
 use twinboard_configuration::system::NodeName;
 
+use crate::world::history::ChangeKind;
 use crate::world::lab_view::Successor;
 use crate::world::snapshot::{NodeView, RunState, Snapshot};
 
@@ -10,6 +11,14 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn successor(&self, program: &NodeName) -> Option<&Successor> {
         self.lab.successors.get(program)
+    }
+
+    /// The numbers of the entries with which successors have come or gone.
+    #[doc(hidden)]
+    pub fn successor_changes(&self) -> impl Iterator<Item = u64> {
+        let lanes = self.programs().flat_map(|(_, it)| self.lab.history.part(it.name.as_str()));
+        let changes = lanes.filter(|change| matches!(change.what, ChangeKind::Successor { .. }));
+        changes.map(|change| change.number)
     }
 
     /// The state on which commands to a node act. A successor does not count, because the lab cannot

@@ -137,7 +137,9 @@ impl Recovery {
         let arrivals = LazyCell::new(|| Arrivals::since(snapshot, starts));
         let measuring = measuring_sensors(&snapshot.system);
         let deadline = starts.last.at + RECONNECT_TIME;
-        for (host, program) in snapshot.programs().filter(|(_, program)| program.run.is_alive()) {
+        // The lab has not started a successor, and cannot tell where that has its states from.
+        let running = snapshot.programs().filter(|(_, program)| program.run.is_alive());
+        for (host, program) in running.filter(|(_, it)| snapshot.successor(&it.name).is_none()) {
             let has_started = starts.of_node(&host.name, program.name.as_str()).is_some();
             let broker = snapshot.broker_of(program);
             let is_affected =

@@ -25,7 +25,11 @@ impl Starts {
         if ends_downtime(&last.event) {
             let commands = snapshot.lab.history.commands().into_iter().rev();
             let before = commands.skip_while(|entry| entry.number >= last.number);
-            earlier.extend(before.take_while(|entry| ends_downtime(&entry.event)).cloned());
+            // While a successor was there, the failure was over.
+            let since = snapshot.successor_changes().filter(|it| *it < last.number).max();
+            let is_joined =
+                |entry: &&Arc<Entry>| ends_downtime(&entry.event) && Some(entry.number) > since;
+            earlier.extend(before.take_while(is_joined).cloned());
             earlier.reverse();
         }
         Self { earlier, last: Arc::clone(last) }
@@ -62,12 +66,13 @@ impl Starts {
         self.of_node(board, board.as_str())
     }
 
-    /// Whether no command and no click has come since.
+    /// Whether no command, no click and no successor has come since.
     pub fn is_last_action(&self, snapshot: &Snapshot) -> bool {
         let command = snapshot.lab.history.last_command.as_ref();
         if command.is_some_and(|command| command.number > self.last.number)
             || snapshot.lab.history.last_edit > self.last.number
             || last_start(snapshot) != Some(&self.last)
+            || snapshot.successor_changes().any(|number| number > self.last.number)
         {
             return false;
         }

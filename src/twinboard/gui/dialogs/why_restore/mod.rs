@@ -56,7 +56,9 @@ impl WhyRestore {
     /// Opens the dialog about the last start.
     pub(crate) fn new(snapshot: &Snapshot, recovery: Option<Recovery>) -> Self {
         let system = &snapshot.system;
+        // The simulation would play the built-in program in the place of a successor.
         let can_simulate = Self::fits(system)
+            && snapshot.successor_changes().next().is_none()
             && system.brokers().all(|(.., broker)| {
                 matches!(broker.engine, Engine::Native | Engine::Mosquitto) || broker.has_journal()
             });
