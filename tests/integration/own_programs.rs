@@ -155,8 +155,11 @@ fn check_solution(engine: &str, more_steps: &str) {
     std::fs::copy(exercise.join("solution.py"), exercise.join("card1.py")).expect("a copy");
     let scenario = std::fs::read_to_string(exercise.join("scenario.toml")).expect("a scenario");
     std::fs::write(exercise.join("scenario.toml"), scenario + more_steps).expect("a file");
-    let (status, text) =
-        output(twinboard("run", &exercise, &["--allow-commands", "--engine", engine]));
+    let (status, text) = output(twinboard(
+        "run",
+        &exercise,
+        &["--allow-commands", "--ports", "auto", "--engine", engine],
+    ));
     assert_eq!(status, Some(0), "{engine}: {text}");
 }
 
