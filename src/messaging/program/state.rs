@@ -42,7 +42,7 @@ pub struct Shown {
     pub about: Arc<str>,
     /// Numbers with their captions. The first one is the largest.
     pub counts: Vec<Count>,
-    /// Lines of text about the numbers.
+    /// Lines of text about the numbers, or about what a program with sensors has done on request.
     pub lines: Vec<Line>,
     /// A number for the foot of the window, and what it means.
     pub foot: Option<(String, &'static str)>,

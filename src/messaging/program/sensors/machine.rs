@@ -40,7 +40,9 @@ use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::clicks::Clicks;
 use crate::program::fence::Fence;
 use crate::program::sensor::{self, Kept, Liveness, Origin, SensorName, SensorState, StateMessage};
+use crate::program::state::{Level, Line};
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
+use crate::text::{joined, visible};
 
 /// How many of its own payloads a board recognizes when they come back. Only one is on its way at a time; the rest are
 /// duplicates.
@@ -505,6 +507,21 @@ impl Sensors {
         outputs
     }
 
+    /// States that are published on request change no sensor, so a line tells of them.
+    fn show_republication(&mut self, now: Duration, publications: &[Output]) {
+        let topics = publications.iter().filter_map(|output| match output {
+            Output::Publish(_, message) if message.topic != self.fence.topic => {
+                Some(visible(&message.topic))
+            }
+            _ => None,
+        });
+        let topics: Vec<_> = topics.collect();
+        if !topics.is_empty() {
+            let text = format!("Published {} again.", joined(topics, "and"));
+            self.state.shown.lines = vec![Line { at: Some(now), text, level: Level::Normal }];
+        }
+    }
+
     /// A probe for the [`SendWindow`]. It has the fence's topic, because each ACL must allow that.
     fn probe(&mut self, now: Duration) -> Output {
         self.published += 1;
@@ -601,6 +618,7 @@ impl Program for Sensors {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
         let mut output = None;
         let mut online = None;
+        let is_asked_to_publish = matches!(input, Input::PublishNumbers(_));
         match input {
             Input::Connected { session_present } => {
                 output = Some(self.connected(now, session_present));
@@ -647,7 +665,11 @@ impl Program for Sensors {
             }
             Input::PublishNumbers(_) => self.publish_soon(|_| true),
         }
-        let outputs = self.publications(now).into_iter().chain(output).chain(online).collect();
+        let publications = self.publications(now);
+        if is_asked_to_publish {
+            self.show_republication(now, &publications);
+        }
+        let outputs = publications.into_iter().chain(output).chain(online).collect();
         self.update_state(now);
         outputs
     }

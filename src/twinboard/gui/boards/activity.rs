@@ -7,10 +7,11 @@ use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::mqtt::{QoS, Topic};
 use twinboard_messaging::program::sensor::{self, Kept};
 use twinboard_messaging::program::sensors::SensorTopic;
+use twinboard_messaging::program::state::Line;
 use twinboard_messaging::program::{Origin, SensorState};
 use twinboard_messaging::text::{joined, visible};
 
-/// The last thing that has changed a program's states.
+/// The last thing that a program has done with its states.
 pub(super) struct Activity {
     pub at: Duration,
     /// From the longest wording to the shortest.
@@ -25,6 +26,11 @@ impl Activity {
         // In simulated time, a click can have the time of the start before it.
         let (last, (origin, changed_at)) =
             changes.max_by_key(|(_, (origin, at))| (*at, !is_of_start(*origin)))?;
+        if let Some(Line { at: Some(at), text, .. }) = state.shown.lines.last()
+            && *at >= changed_at
+        {
+            return Some(Self { at: *at, texts: vec![text.clone(), "Published.".to_owned()] });
+        }
         // A message that confirms the states changes no tile, but it has been received or published.
         let confirmed_at = state.updated.unwrap_or(changed_at).max(changed_at);
         let (at, texts) = match origin {

@@ -120,6 +120,30 @@ fn totals_and_captions_are_there_at_every_size() {
 }
 
 #[test]
+fn the_line_of_a_monitor_tells_of_publish_until_the_next_change() {
+    for (name, topic) in [("card1_monitor", "sensors/card1"), ("card2_monitor", "sensors/all")] {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click("card1_monitor", 2)
+            .execute(Command::Publish { program: program(name), count: 1 });
+        window(&lab.snapshot(), name).expect(&[&format!("Published {topic} again.")]);
+        assert!(!window(&lab.click("card1_monitor", 2).snapshot(), name).shows_part(" again."));
+    }
+}
+
+#[test]
+fn was_queued_gives_way_to_the_next_change() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.act("card2_monitor", Action::Stop).click("card1_monitor", 2);
+    let is_marked = |lab: &mut SimLab| {
+        let snapshot = lab.snapshot();
+        let apps = [window(&snapshot, "card2_monitor"), TestApp::new(&snapshot)];
+        apps.iter().any(|app| app.painted().contains(&"was queued"))
+    };
+    assert!(is_marked(lab.act("card2_monitor", Action::Start)));
+    assert!(!is_marked(lab.click("card1_monitor", 1)));
+}
+
+#[test]
 fn publish_sends_the_present_states_again() {
     let mut lab = SimLab::builtin("dual-board");
     let before = lab.click("card1_monitor", 2).snapshot();

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use egui::{CursorIcon, Id, Rect, Response, Role, Sense, Ui, WidgetInfo};
 use twinboard_messaging::program::sensor::{Kept, Liveness, StateMessage};
-use twinboard_messaging::program::{Origin, SensorState};
+use twinboard_messaging::program::{Origin, ProgramState, SensorState};
 
 pub(crate) use self::paint::TextSizes;
 use crate::gui::context::clock::Clock;
@@ -29,6 +29,8 @@ pub(crate) struct SensorFace<'a> {
     pub accuracy: &'a Accuracy,
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
+    /// Whether its program has had a later change. That ends the note "was queued".
+    pub is_past: bool,
     pub sizes: Sizes,
     /// A tile in a program's window has large, centred texts. One on the map has none of its own.
     pub text_sizes: Option<TextSizes>,
@@ -180,7 +182,7 @@ impl SensorFace<'_> {
 
     /// Where a broker had kept the message with the state, if it had.
     fn kept(&self) -> Option<Kept> {
-        self.sensor.message.as_ref()?.kept
+        self.sensor.message.as_ref()?.kept.filter(|kept| *kept != Kept::Session || !self.is_past)
     }
 
     /// The note below the state: what is wrong with it, or else where it comes from. A state that
@@ -213,6 +215,13 @@ impl SensorFace<'_> {
             (Origin::Live | Origin::Measured | Origin::Restored, None) => None,
         }
     }
+}
+
+/// Whether another sensor of the program has changed after this one.
+pub(crate) fn is_past(program: &ProgramState, sensor: &SensorState) -> bool {
+    let changed_at = |sensor: &SensorState| sensor.origin.map(|(_, at)| at);
+    let mut all = program.own_sensors.iter().chain(&program.remote_sensors);
+    all.any(|other| changed_at(other) > changed_at(sensor))
 }
 
 /// The last line of a tile.
@@ -252,6 +261,7 @@ mod tests {
                 old_since,
                 accuracy: &Accuracy::Right,
                 runs: true,
+                is_past: false,
                 sizes,
                 text_sizes: None,
             };

@@ -32,6 +32,7 @@ use super::Selection;
 use super::board::Sources;
 use super::diagram::Wire;
 use super::line::{self, Line};
+use crate::gui::boards::sensor::is_past;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
@@ -91,6 +92,8 @@ pub(super) struct ShownSensor {
     /// Since when it may be out of date.
     old_since: Option<Duration>,
     pub accuracy: Accuracy,
+    /// See [`SensorFace::is_past`](crate::gui::boards::sensor::SensorFace::is_past).
+    is_past: bool,
 }
 
 /// What the button of a card does.
@@ -273,7 +276,12 @@ impl NodeCard {
                 .accuracies
                 .map(|all| all.get(&program.name, &sensor.name))
                 .unwrap_or_default();
-            ShownSensor { state: shown.clone(), old_since, accuracy }
+            ShownSensor {
+                state: shown.clone(),
+                old_since,
+                accuracy,
+                is_past: is_past(state, shown),
+            }
         });
         self.sensors = sensors.collect();
         self.folds_sensors = sources.folds_sensors;

@@ -65,16 +65,16 @@ impl NodeCard {
         tiles.last().map_or(room.top(), |(_, last)| last.bottom())
     }
 
-    /// A click is the same as in the program's own window. If the program does not run, or a client has taken its
-    /// place, it selects the program.
+    /// A click is the same as in the program's own window. If the program does not run, it selects the program.
     fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
-        let ShownSensor { state: sensor, old_since, accuracy } = shown;
+        let ShownSensor { state: sensor, old_since, accuracy, is_past } = shown;
         let face = SensorFace {
             sensor,
             clock: &canvas.cx.clock,
             old_since: *old_since,
             accuracy,
             runs: self.runs,
+            is_past: *is_past,
             sizes: canvas.look.sizes,
             text_sizes: None,
         };
