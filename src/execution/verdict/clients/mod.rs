@@ -148,7 +148,7 @@ impl Clients {
             Fact::Broker { board, change: StateChange::Stopped } => {
                 for followed in self.all.values_mut() {
                     if followed.client.session.broker.as_board() == Some(board) {
-                        followed.restoring.broker_ended();
+                        followed.restoring.interrupted();
                     }
                 }
             }
@@ -575,7 +575,9 @@ impl Clients {
         let Some(followed) = self.all.get_mut(&key) else { return };
         // The time since a command is no proof that the client has omitted something.
         let until = if is_by_lab { self.last_command.unwrap_or(at) } else { at };
-        if !is_disturbed {
+        if is_disturbed {
+            followed.restoring.interrupted();
+        } else {
             followed.add_absences(until, &self.wills, system, causes);
         }
         // After a fault, its last packets may not have arrived.

@@ -99,8 +99,8 @@ pub(super) struct Restoring {
     is_restarted: bool,
     /// Whether the user has clicked in the program since its start, so that a change is intended.
     is_clicked: bool,
-    /// Whether its broker has ended since it last connected.
-    has_lost_broker: bool,
+    /// Whether its broker has ended, or a fault has ended its connection, since it last connected.
+    was_interrupted: bool,
     connections: u64,
     start: Start,
 }
@@ -111,7 +111,7 @@ struct Start {
     at: Duration,
     /// Whether the client is known to be a new process.
     is_new_process: bool,
-    /// Whether the end of its broker explains why it connects again.
+    /// Whether such an interruption explains why it connects again.
     is_return: bool,
     /// Whether a retained message has reached the client.
     has_retained: bool,
@@ -163,8 +163,8 @@ impl Restoring {
         self.is_clicked = true;
     }
 
-    pub(super) fn broker_ended(&mut self) {
-        self.has_lost_broker = true;
+    pub(super) fn interrupted(&mut self) {
+        self.was_interrupted = true;
     }
 
     /// A new connection. `old` is the client as it was before.
@@ -175,7 +175,7 @@ impl Restoring {
             || self.connections == 0
             || self.start.is_new_process && has_only_read;
         self.connections += 1;
-        let is_return = std::mem::take(&mut self.has_lost_broker);
+        let is_return = std::mem::take(&mut self.was_interrupted);
         self.start = Start { at, is_new_process, is_return, ..Start::default() };
     }
 
@@ -205,11 +205,12 @@ impl Restoring {
         }
         let old = before.and_then(|old| parse_state(topic, &old.payload)).unwrap_or_default();
         let changed: Vec<_> = changes(&old, &state).collect();
+        let of_strangers: Vec<_> = reads.of_strangers(client, message).collect();
         let sources = Sources {
             certain: start.received.iter().chain(reads.of_process(client)).collect(),
-            possible: reads.of_strangers(client, message).map(|read| &read.message).collect(),
-            has_namesake: reads
-                .of_strangers(client, message)
+            possible: of_strangers.iter().map(|read| &read.message).collect(),
+            has_namesake: of_strangers
+                .iter()
                 .any(|read| read.client.as_str().starts_with(client.session.client.as_str())),
         };
         if let Some(before) = before

@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
-use twinboard_configuration::system::{HostName, NodeName};
+use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
+use twinboard_messaging::cable::CableCommand;
 
 use super::tests::RETAINED;
-use crate::trace::Endpoint;
 use crate::trace::fact::Fact;
+use crate::trace::{Endpoint, Event};
 use crate::verdict::causes::Cause;
 use crate::verdict::tests::{ConnectionNumber, TestTrace, board};
 
@@ -210,4 +211,18 @@ fn a_click_while_the_broker_is_down_is_no_default() {
         card.publish(DEFAULTS, &[("all", STORED)]);
         assert_eq!(card.mistakes(), expected);
     }
+}
+
+#[test]
+fn a_click_while_the_cable_is_cut_is_no_default() {
+    let mut card = Card::new(Origin::Outside);
+    card.publish(DEFAULTS, &[]);
+    let connection = card.connect("card", false);
+    card.retain("all", STORED);
+    let cable = |command| Event::Cable { cable: CableName::new("front"), command };
+    card.trace.add_event(cable(CableCommand::Set(toml::from_str("cut = {}").expect("a fault"))));
+    card.trace.cut(connection);
+    card.trace.add_event(cable(CableCommand::Mend));
+    card.publish(DEFAULTS, &[("all", STORED)]);
+    assert_eq!(card.mistakes(), []);
 }
