@@ -324,6 +324,27 @@ fn a_board_that_comes_back_leaves_the_place_to_the_example() {
     world.end();
 }
 
+#[test]
+fn a_reset_leaves_the_place_only_to_a_client_that_is_connected() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    let name = NodeName::new(DISPLAY);
+    let example = take_over(&mut world, DISPLAY);
+    world.execute_ok(system::Command::FreshStart);
+    example.wait_for("Offline");
+    world.wait_until("it is back", |now| now.successor(&name).is_some());
+
+    act(&mut world, "board2", Action::Kill);
+    world.wait_until("it is offline", |now| now.is_successor_offline(&name));
+    drop(example);
+    world.execute_ok(system::Command::FreshStart);
+    world.wait_until_shows(DISPLAY, 1, true);
+    let snapshot = world.snapshot();
+    let (_, display) = snapshot.program(&name).expect("a display");
+    assert!(display.run.is_alive() && snapshot.successor(&name).is_none());
+    world.end();
+}
+
 /// Stops the card 2 monitor, and connects a client with its id that subscribes to card 1.
 fn client_as_card_2(world: &mut World) -> Client {
     act(world, CARD2, Action::Stop);

@@ -53,6 +53,9 @@ pub(super) trait WorldBackend {
         false
     }
 
+    /// Gives the places of successors that are offline back to the built-in programs.
+    fn stop_awaiting_successors(&mut self) {}
+
     fn has_power(&self, host: usize) -> bool;
     /// Switches a host's power. This starts and ends no node.
     fn set_power(&mut self, host: usize, on: bool);

@@ -62,6 +62,8 @@ pub struct LabView {
     pub clients: Vec<Client>,
     /// The built-in programs whose places such clients have taken.
     pub(crate) successors: BTreeMap<NodeName, Successor>,
+    /// The built-in programs whose successors have lost their connections without leaving.
+    pub(crate) offline_successors: Vec<NodeName>,
     /// The usual mistakes that these clients have made, the newest first; for a program, since its
     /// last start.
     #[doc(hidden)]

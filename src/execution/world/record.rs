@@ -337,6 +337,7 @@ impl WorldRecord {
                 breaches: Vec::new(),
                 clients: self.ledger.clients.iter().cloned().collect(),
                 successors: BTreeMap::new(),
+                offline_successors: Vec::new(),
                 mistakes: Arc::clone(&self.mistakes),
                 causes: Arc::clone(&self.causes),
                 totals: Arc::clone(&self.ledger.totals),

@@ -150,6 +150,8 @@ fn retry_bridges<W: WorldBackend>(world: &mut W) -> Result<(), String> {
 /// Stops all programs cleanly, then all brokers. Brokers without persistence stop first, because
 /// such a node of a cluster tells the other nodes that it leaves.
 pub(super) async fn stop_everything<W: WorldBackend>(world: &mut W) {
+    // A successor that is offline may have ended long ago. One that is connected keeps its place.
+    world.stop_awaiting_successors();
     let system = Arc::clone(world.system());
     let stop_order = |node: &NodeIndex| match &system.node(*node).role {
         Role::Program(_) => 0,

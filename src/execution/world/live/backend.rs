@@ -89,6 +89,14 @@ impl WorldBackend for World {
         matches!(self.node(program), LiveNode::Program(it) if it.awaits_successor || it.successor.is_some())
     }
 
+    fn stop_awaiting_successors(&mut self) {
+        for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
+            if let LiveNode::Program(program) = node {
+                program.awaits_successor = false;
+            }
+        }
+    }
+
     fn has_power(&self, host: usize) -> bool {
         self.hosts[host].power
     }

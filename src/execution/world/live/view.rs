@@ -265,6 +265,7 @@ impl World {
             ..self.record.snapshot(&self.system, now, &hosts, self.cable_views(), journeys)
         };
         snapshot.lab.successors = self.successor_views().collect();
+        snapshot.lab.offline_successors = self.offline_successors();
         if is_due {
             self.breaches = self.record.inspect(&snapshot);
         }

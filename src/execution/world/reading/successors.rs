@@ -13,6 +13,12 @@ impl Snapshot {
         self.lab.successors.get(program)
     }
 
+    /// Whether the last successor of this program has lost its connection, and is expected back.
+    #[doc(hidden)]
+    pub fn is_successor_offline(&self, program: &NodeName) -> bool {
+        self.lab.offline_successors.contains(program)
+    }
+
     /// The numbers of the entries with which successors have come or gone.
     #[doc(hidden)]
     pub fn successor_changes(&self) -> impl Iterator<Item = u64> {

@@ -70,6 +70,8 @@ fn show_inactive(ui: &mut Ui, window: &ProgramWindow<'_>, outbox: &Outbox) {
     let above = room.with_max_y(top - space::S);
     let detail = if window.successor().is_some() {
         Some("Your client has taken its place.".to_owned())
+    } else if window.cx.is_successor_offline(&node) {
+        Some("Your client in its place is offline.".to_owned())
     } else {
         Queue::of(window.cx, window.program).map(|it| it.sentence(window.cx, window.program))
     };

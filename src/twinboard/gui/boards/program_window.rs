@@ -116,6 +116,8 @@ impl<'a> ProgramWindow<'a> {
         let theirs = other.program;
         (self.power, &mine.run, &mine.state) == (other.power, &theirs.run, &theirs.state)
             && self.successor().is_some() == other.successor().is_some()
+            && self.cx.is_successor_offline(&mine.name)
+                == other.cx.is_successor_offline(&theirs.name)
             && self.cx.takeovers(mine).is_some() == other.cx.takeovers(theirs).is_some()
             && (self.runs() || Queue::of(self.cx, mine) == Queue::of(other.cx, theirs))
     }

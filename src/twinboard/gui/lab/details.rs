@@ -100,7 +100,9 @@ impl Lab {
             }
             if let Selection::Node(node) = part {
                 inspector::heading(ui, cx.name_of(node.as_str()));
-                let with_switches = self.covers_map || !self.map.with_switches.contains(node);
+                // The switches of a built-in program do not apply to a client in its place.
+                let with_switches = cx.successor(node).is_none()
+                    && (self.covers_map || !self.map.with_switches.contains(node));
                 if let Err(why) = self.editor.show_node(ui, cx, node, with_switches, outbox) {
                     self.line.failure = Some(why);
                 }

@@ -95,7 +95,16 @@ impl NodeCard {
 
     /// Describes the client that has taken the place of a built-in program. The program's switches do
     /// not apply to it.
-    pub(super) fn describe_successor(&mut self, snapshot: &Snapshot, client: &Client) {
+    pub(super) fn describe_successor(
+        &mut self,
+        snapshot: &Snapshot,
+        host: &HostView,
+        client: &Client,
+    ) {
+        // The lab cannot click in the client, so its own sensors look like received ones.
+        for sensor in &mut self.sensors {
+            sensor.state.of.get_or_insert_with(|| host.title.as_str().into());
+        }
         self.icon = Icon::Wifi;
         self.state = ("Taken over".to_owned(), Level::Good);
         self.remarks = vec!["Taken over by your client".to_owned(), "Taken over".to_owned()];

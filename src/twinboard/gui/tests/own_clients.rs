@@ -337,7 +337,8 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     let window = TestApp::window(&lab.snapshot, "card2_monitor", egui::vec2(450.0, 280.0));
     window.expect(&["Your client has taken its place."]);
     lab.app.select("Card 2 monitor");
-    lab.app.expect(&["Taken over by your client"]);
+    lab.app.expect(&["Taken over by your client", "Card 2 monitor shows sensor 5 as KO"]);
+    assert!(!lab.app.shows("Retain of Card 2 monitor") && !lab.app.shows_part("Click sensor 5"));
     let is_enabled = |name| !lab.app.find(name).expect("a button").accesskit_node().is_disabled();
     assert!(is_enabled("Start Card 2 monitor") && !is_enabled("Freeze Card 2 monitor"));
 
@@ -353,4 +354,14 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     drop(stream);
     lab.wait_until(|lab| lab.snapshot.successor(&card2).is_none());
     assert!(OutsideClient::all(&lab.snapshot, &lab.snapshot.hosts[1]).is_empty());
+
+    // A client that has lost its broker is not called stopped.
+    let _stream = connect_as_card_2(&lab, false);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
+    let restart = Command::Node { node: NodeName::new("board2"), action: Action::Restart };
+    lab.world().commands.send(restart).expect("it runs");
+    lab.wait_until(|lab| {
+        lab.app.shows_part("Select Card 2 monitor: Client offline")
+            && lab.app.shows_part("Your client in the place of Card 2 monitor is offline")
+    });
 }

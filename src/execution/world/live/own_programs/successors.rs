@@ -31,7 +31,7 @@ impl FollowedSuccessor {
         self.mirror.state()
     }
 
-    /// Follows a PUBLISH of its connection. Returns the changes of its sensors.
+    /// Follows a PUBLISH or a DISCONNECT of its connection. Returns the changes of its sensors.
     fn observe(&mut self, at: Duration, event: &PacketEvent) -> Vec<program::Event> {
         self.has_left |= event.direction == Direction::Out
             && matches!(event.packet(), Some(Packet::Disconnect(_)));
@@ -129,6 +129,14 @@ impl World {
                 && client.program.is_none()
                 && is_its_broker(&client.session.broker)
         })
+    }
+
+    /// The programs whose successors are expected back, for a snapshot.
+    pub(in crate::world::live) fn offline_successors(&self) -> Vec<NodeName> {
+        let programs = self.system.programs().filter(|(index, ..)| {
+            matches!(self.node(*index), LiveNode::Program(it) if it.awaits_successor && it.successor.is_none())
+        });
+        programs.map(|(_, name, _)| name.clone()).collect()
     }
 
     /// The successors, for a snapshot.

@@ -479,6 +479,9 @@ fn why_down(snapshot: &Snapshot, node: &NodeName, usual: &str) -> String {
     match snapshot.node(node) {
         Some((host, _)) if !host.power => format!("{} has no power", host.title),
         Some((_, view)) if *view.run() == RunState::Frozen => format!("{name} is frozen"),
+        _ if snapshot.is_successor_offline(node) => {
+            format!("Your client in the place of {name} is offline")
+        }
         _ => format!("{name} {usual}"),
     }
 }

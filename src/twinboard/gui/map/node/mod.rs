@@ -151,7 +151,9 @@ impl NodeCard {
             }));
         }
         if let Some(successor) = sources.cx.successor(&id) {
-            card.describe_successor(sources.cx, &successor.client);
+            card.describe_successor(sources.cx, host, &successor.client);
+        } else if host.power && sources.cx.is_successor_offline(&id) {
+            card.state = ("Client offline".to_owned(), Level::Warn);
         }
         if card.state.1 == Level::Good
             && matches!(node, NodeView::Program(program) if program.state.is_at_limit())

@@ -82,7 +82,7 @@ impl NodeCard {
         if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
             return;
         }
-        if self.runs && canvas.cx.successor(&self.id).is_none() {
+        if self.runs {
             canvas
                 .outbox
                 .send(Command::Toggle { program: self.id.clone(), sensor: sensor.name.clone() });
