@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 
+use twinboard_configuration::system::System;
 use twinboard_configuration::system::name::NodeName;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::sensor::Kept;
-use twinboard_messaging::program::{ProgramState, SensorState};
+use twinboard_messaging::program::{ProgramState, SensorName, SensorState, Setup};
 
-use super::{Change, ChangeKind, History, Lane, MAX_CHANGES};
+use super::{Change, ChangeKind, EMPTY, History, Lane, MAX_CHANGES, push};
 use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::ledger::Ledger;
 
@@ -19,7 +20,59 @@ use crate::verdict::ledger::Ledger;
 /// number of the entry that ended that absence.
 pub(super) type QueuedTopics = BTreeMap<NodeName, VecDeque<(u64, Topic)>>;
 
+/// The states that have reached the programs from their absences.
+#[derive(Debug, Clone, Default)]
+pub(super) struct QueuedStates {
+    /// The setups of the programs with sensors, which tell how to read a payload.
+    setups: BTreeMap<NodeName, Arc<Setup>>,
+    lanes: BTreeMap<(NodeName, SensorName), Arc<Lane>>,
+}
+
+// Callers may keep a `History` across `catch_unwind`. The function in a setup is never called from
+// here.
+impl std::panic::RefUnwindSafe for QueuedStates {}
+
+impl QueuedStates {
+    pub(super) fn follow_system(&mut self, system: &System) {
+        let programs = system.programs().filter(|(.., it)| !it.setup.sensor_topics.is_empty());
+        self.setups =
+            programs.map(|(_, name, it)| (name.clone(), Arc::new(it.setup.clone()))).collect();
+    }
+
+    /// The same programs after a fresh start.
+    pub(super) fn forgotten(&self) -> Self {
+        Self { setups: self.setups.clone(), lanes: BTreeMap::new() }
+    }
+
+    /// Adds the states in a message that differ from those in the last one since the entry `back`.
+    fn record(
+        &mut self,
+        entry: &Entry,
+        program: &NodeName,
+        topic: &Topic,
+        payload: &[u8],
+        back: u64,
+    ) {
+        let Some(setup) = self.setups.get(program) else { return };
+        let followed = setup.sensor_topics.iter().filter(|it| it.topic == *topic && !it.publish);
+        let states = followed.filter_map(|topic| setup.states_in(topic, payload)).flatten();
+        for sensor in states.filter(|sensor| sensor.origin.is_some()) {
+            let lane = self.lanes.entry((program.clone(), sensor.name.clone())).or_default();
+            if !lane.back().is_some_and(|last| last.number > back && last.has_value_of(&sensor)) {
+                push(lane, entry, ChangeKind::Value(sensor.state, sensor.text));
+            }
+        }
+    }
+}
+
 impl History {
+    /// The states of a sensor that were published while a program was away, as they have reached it.
+    #[doc(hidden)]
+    pub fn queued(&self, program: &NodeName, sensor: &SensorName) -> &Lane {
+        let lane = self.queued_states.lanes.get(&(program.clone(), sensor.clone()));
+        lane.map_or(&EMPTY, Arc::as_ref)
+    }
+
     /// Notes a message that reaches a program, if it was published while that was away.
     pub(super) fn record_arrival(&mut self, entry: &Entry, packet: &PacketEvent, ledger: &Ledger) {
         let Endpoint::Program(program) = packet.receiver() else { return };
@@ -28,6 +81,10 @@ impl History {
         // A message without a publication in this run has come from a broker's disk.
         if publish.retain || ledger.published_with(entry).is_some_and(|at| !absence.contains(&at)) {
             return;
+        }
+        if self.queued_states.setups.contains_key(program) {
+            let states = Arc::make_mut(&mut self.queued_states);
+            states.record(entry, program, topic, &publish.payload, absence.end);
         }
         let arrival = (absence.end, topic.clone());
         if self.queued_topics.get(program).is_some_and(|known| known.contains(&arrival)) {

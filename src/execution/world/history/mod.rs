@@ -131,6 +131,7 @@ pub struct History {
     connections: Arc<BTreeMap<Arc<str>, OpenConnections>>,
     numbers: NumbersByProgram,
     queued_topics: Arc<absences::QueuedTopics>,
+    queued_states: Arc<absences::QueuedStates>,
     /// The failed attempts of bridges and programs to connect.
     pub attempts: AttemptLog,
     /// The last HTTP requests to brokers.
@@ -191,6 +192,7 @@ impl History {
     /// Adapts the history to the displays and the bridges of the system that runs now.
     pub(super) fn follow_system(&mut self, system: &System, ledger: &Ledger) {
         Arc::make_mut(&mut self.old_subscriptions).follow(system);
+        Arc::make_mut(&mut self.queued_states).follow_system(system);
         self.follow_renamed_sensors(system);
         self.forget_removed_sensors(system, ledger.now());
         self.retention.follow_system(system, ledger.now());
@@ -239,6 +241,7 @@ impl History {
                 readings: Arc::new(self.readings.forgotten()),
                 old_subscriptions: Arc::clone(&self.old_subscriptions),
                 retention: self.retention.forgotten(),
+                queued_states: Arc::new(self.queued_states.forgotten()),
                 old_sensors: Arc::clone(&self.old_sensors),
                 ..Self::default()
             };

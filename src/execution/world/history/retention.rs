@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use twinboard_configuration::system::{Action, HostName, NodeName, System, Target};
 use twinboard_messaging::mqtt::Topic;
 
@@ -14,6 +15,8 @@ use crate::world::reading::lost_states::LossReason;
 
 /// How many changes are kept for one topic.
 const MAX_CHANGES: usize = 50;
+/// A program answers another client's message within this time.
+const ANSWER_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub struct Retention {
@@ -31,6 +34,19 @@ struct StateTopic {
     board: HostName,
     /// From each time on: why the broker lacks the last state, or `None` if it has it.
     changes: VecDeque<(Duration, Option<LossReason>)>,
+    /// The last message of another client on this topic, and when it came, until the program publishes.
+    foreign: Option<(Duration, Bytes)>,
+    /// When the program has last answered such a message with other states.
+    replaced_at: Option<Duration>,
+}
+
+/// A program has answered another client's message on its topic with its own states.
+#[derive(Debug)]
+#[doc(hidden)]
+pub struct Replacement<'a> {
+    pub at: Duration,
+    pub topic: &'a Topic,
+    pub program: &'a NodeName,
 }
 
 /// Somebody has deleted the retained message with a program's states.
@@ -60,7 +76,7 @@ impl Retention {
 
     pub fn deletions(&self) -> Vec<Deletion<'_>> {
         let mut all = Vec::new();
-        for StateTopic { program, board, changes } in self.topics.values().flatten() {
+        for StateTopic { program, board, changes, .. } in self.topics.values().flatten() {
             for (index, (at, reason)) in changes.iter().enumerate() {
                 if let Some(LossReason::Deleted(topic)) = reason {
                     let next = changes.get(index + 1).filter(|(_, reason)| reason.is_none());
@@ -72,11 +88,22 @@ impl Retention {
         all
     }
 
+    #[doc(hidden)]
+    pub fn last_replacement(&self) -> Option<Replacement<'_>> {
+        let all = self.topics.iter().flat_map(|(topic, all)| {
+            all.iter().filter_map(move |it| {
+                Some(Replacement { at: it.replaced_at?, topic, program: &it.program })
+            })
+        });
+        all.max_by_key(|replacement| replacement.at)
+    }
+
     /// The same topics after a fresh start.
     pub(super) fn forgotten(&self) -> Self {
         let mut fresh = self.clone();
         for topic in Arc::make_mut(&mut fresh.topics).values_mut().flatten() {
             topic.changes.clear();
+            topic.replaced_at = None;
         }
         fresh
     }
@@ -104,6 +131,8 @@ impl Retention {
                     program: name.clone(),
                     board: board.clone(),
                     changes: VecDeque::from([(Duration::ZERO, first)]),
+                    foreign: None,
+                    replaced_at: None,
                 });
                 topics.entry(topic.topic.clone()).or_default().push(known);
             }
@@ -143,6 +172,9 @@ impl Retention {
         if !packet.outcome.arrived() {
             return;
         }
+        if !publish.payload.is_empty() && packet.sender().as_board().is_none() {
+            self.record_replacement(at, packet, topic, &publish.payload);
+        }
         for index in 0..self.topics.get(topic).map_or(0, Vec::len) {
             let known = &self.topics[topic][index];
             let is_its_broker = known.board == *board;
@@ -167,6 +199,31 @@ impl Retention {
                 all[index].board = board.clone();
                 all[index].change(at, reason);
             }
+        }
+    }
+
+    /// Follows a client's message on a topic on which only one program publishes its states.
+    fn record_replacement(
+        &mut self,
+        at: Duration,
+        packet: &PacketEvent,
+        topic: &Topic,
+        payload: &Bytes,
+    ) {
+        let Some([known]) = self.topics.get(topic).map(Vec::as_slice) else { return };
+        let is_own = packet.sender().name() == known.program.as_str();
+        if packet.receiver().as_board() != Some(&known.board) || is_own && known.foreign.is_none() {
+            return;
+        }
+        let Some(all) = Arc::make_mut(&mut self.topics).get_mut(topic) else { return };
+        let known = &mut all[0];
+        if !is_own {
+            known.foreign = Some((at, payload.clone()));
+        } else if let Some((came, foreign)) = known.foreign.take()
+            && at < came + ANSWER_TIME
+            && foreign != *payload
+        {
+            known.replaced_at = Some(at);
         }
     }
 

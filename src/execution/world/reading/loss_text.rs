@@ -22,8 +22,16 @@ pub(crate) fn notes(snapshot: &Snapshot) -> Vec<String> {
 
 /// A title and a reason for each group of losses. `name` gives the words for a program or a broker.
 pub fn sentences(snapshot: &Snapshot, name: impl Fn(&str) -> String) -> Vec<String> {
-    let losses = lost_states(snapshot);
-    let mut rest: Vec<_> = losses.iter().collect();
+    sentences_about(snapshot, lost_states(snapshot).iter().collect(), name)
+}
+
+/// The same for only some of the lost states.
+#[doc(hidden)]
+pub fn sentences_about(
+    snapshot: &Snapshot,
+    mut rest: Vec<&LostState>,
+    name: impl Fn(&str) -> String,
+) -> Vec<String> {
     let mut texts = Vec::new();
     while !rest.is_empty() {
         let group = first_group(&rest);
