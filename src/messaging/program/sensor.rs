@@ -173,6 +173,22 @@ pub struct StateMessage {
     pub(crate) liveness: Liveness,
     /// The whole value, of which a window may show only the beginning.
     pub(crate) value: serde_json::Value,
+    /// At a start: the other topic that had another state for this sensor.
+    #[doc(hidden)]
+    pub differs_from: Option<Topic>,
+    /// At a start: how the queue of the session has changed this sensor, if the program can tell.
+    #[doc(hidden)]
+    pub queued: Arc<[QueuedChange]>,
+}
+
+/// A change of a sensor that has waited in the queue of a session.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[doc(hidden)]
+pub struct QueuedChange {
+    /// A later change of any sensor has a higher number.
+    pub order: usize,
+    /// The new state, as [`SensorState::words`] has it.
+    pub words: String,
 }
 
 /// What [heartbeats](super::sensors::heartbeat) show of the source of a state, the worst first.

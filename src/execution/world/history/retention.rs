@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use twinboard_configuration::system::{Action, HostName, NodeName, System, Target};
 use twinboard_messaging::mqtt::Topic;
 
@@ -34,9 +33,9 @@ struct StateTopic {
     board: HostName,
     /// From each time on: why the broker lacks the last state, or `None` if it has it.
     changes: VecDeque<(Duration, Option<LossReason>)>,
-    /// The last message of another client on this topic, and when it came, until the program publishes.
-    foreign: Option<(Duration, Bytes)>,
-    /// When the program has last answered such a message with other states.
+    /// When another client has published on this topic, until the program publishes.
+    foreign_at: Option<Duration>,
+    /// When the program has last answered such a message with its own states.
     replaced_at: Option<Duration>,
 }
 
@@ -131,7 +130,7 @@ impl Retention {
                     program: name.clone(),
                     board: board.clone(),
                     changes: VecDeque::from([(Duration::ZERO, first)]),
-                    foreign: None,
+                    foreign_at: None,
                     replaced_at: None,
                 });
                 topics.entry(topic.topic.clone()).or_default().push(known);
@@ -173,7 +172,7 @@ impl Retention {
             return;
         }
         if !publish.payload.is_empty() && packet.sender().as_board().is_none() {
-            self.record_replacement(at, packet, topic, &publish.payload);
+            self.record_replacement(at, packet, topic);
         }
         for index in 0..self.topics.get(topic).map_or(0, Vec::len) {
             let known = &self.topics[topic][index];
@@ -203,26 +202,18 @@ impl Retention {
     }
 
     /// Follows a client's message on a topic on which only one program publishes its states.
-    fn record_replacement(
-        &mut self,
-        at: Duration,
-        packet: &PacketEvent,
-        topic: &Topic,
-        payload: &Bytes,
-    ) {
+    fn record_replacement(&mut self, at: Duration, packet: &PacketEvent, topic: &Topic) {
         let Some([known]) = self.topics.get(topic).map(Vec::as_slice) else { return };
         let is_own = packet.sender().name() == known.program.as_str();
-        if packet.receiver().as_board() != Some(&known.board) || is_own && known.foreign.is_none() {
+        let is_at_its_broker = packet.receiver().as_board() == Some(&known.board);
+        if !is_at_its_broker || is_own && known.foreign_at.is_none() {
             return;
         }
         let Some(all) = Arc::make_mut(&mut self.topics).get_mut(topic) else { return };
         let known = &mut all[0];
         if !is_own {
-            known.foreign = Some((at, payload.clone()));
-        } else if let Some((came, foreign)) = known.foreign.take()
-            && at < came + ANSWER_TIME
-            && foreign != *payload
-        {
+            known.foreign_at = Some(at);
+        } else if known.foreign_at.take().is_some_and(|came| at < came + ANSWER_TIME) {
             known.replaced_at = Some(at);
         }
     }

@@ -14,6 +14,7 @@
 //!
 //! - A known own sensor is never changed by a message. An unknown one takes what the first topic says that knows it, or
 //!   else its start value, but only when all other boards that may know it have been heard.
+//!   If another board's retained copy has the same value, that copy counts as its source.
 //! - A sensor of another board follows its first topic. The others only fill it while it is unknown.
 //!
 //! Start reading at `handle`, near the end: it applies one input, and then publishes the topics
@@ -30,6 +31,7 @@ use serde_json::Value;
 use super::handover::{Handover, KeptState, OldPublishers};
 use super::heartbeat::{Heartbeats, UnreadSensors};
 use super::payload::{self, Unread};
+use super::queued::QueuedValues;
 use super::read::ReadRules;
 use super::remote::Remote;
 use super::send_window::SendWindow;
@@ -66,6 +68,7 @@ pub struct Sensors {
     fence: Fence,
     heartbeats: Heartbeats,
     backlog: Backlog,
+    queued: QueuedValues,
     /// Where the broker reports whether its bridge is connected.
     bridge_topic: Option<Topic>,
     /// Whether the bridge is connected; `None` until the broker has reported that.
@@ -146,6 +149,7 @@ impl Sensors {
             bridge_topic: if settings.hears_bridge { bridge_topic } else { None },
             heartbeats: Heartbeats::default(),
             backlog: Backlog::Over,
+            queued: QueuedValues::default(),
             bridge: None,
             clicks: Clicks::default(),
             send_window: SendWindow::default(),
@@ -224,11 +228,22 @@ impl Sensors {
             return None;
         }
         // A broker may have kept a value from before the user changed the values of the sensor.
-        let mut kept = self
-            .topics_of(place)
-            .filter_map(|(_, state)| SourcedValue::on(state, place, Origin::Restored));
-        if let Some(restored) = kept.find(|found| self.settings.sensors[place].has(&found.value)) {
-            return Some(restored);
+        let mut kept = self.topics_of(place).filter_map(|(topic, state)| {
+            let message = state.known.get(&place)?;
+            self.settings.sensors[place].has(&message.value).then_some((topic, message))
+        });
+        if let Some((_, first)) = kept.next() {
+            let message = match kept.next() {
+                Some((_, other)) if other.value != first.value => {
+                    StateMessage { differs_from: Some(other.topic.clone()), ..first.clone() }
+                }
+                Some((topic, copy)) if topic.from.is_some() && copy.is_retained => {
+                    StateMessage { kept: Some(Kept::Retained), ..copy.clone() }
+                }
+                _ => first.clone(),
+            };
+            let value = message.value.clone();
+            return Some(SourcedValue { value, origin: Origin::Restored, message: Some(message) });
         }
         // A board that has not been heard yet may still know the value.
         let all_heard =
@@ -243,6 +258,32 @@ impl Sensors {
         self.topics_of(place)
             .take(topics)
             .find_map(|(_, state)| SourcedValue::on(state, place, origin))
+    }
+
+    /// Lets the sensors of other boards show what the queue has brought at a start. Only a board
+    /// that has retained its own copy of such a sensor knows which of the queued values are changes.
+    fn show_queued_changes(&mut self, queued: &QueuedValues) {
+        for index in 0..self.state.remote_sensors.len() {
+            let place = self.state.remote_sensors[index].place;
+            let mut copies = self.topics_of(place).filter(|(topic, _)| topic.publish);
+            let Some(before) = copies.find_map(|(_, state)| state.known.get(&place)) else {
+                continue;
+            };
+            let changes = queued.changes(place, &before.value, |value| {
+                let mut shown = SensorState::default();
+                self.settings.sensors[place].show(
+                    &mut shown,
+                    value,
+                    Origin::Restored,
+                    Duration::ZERO,
+                );
+                shown.words().to_owned()
+            });
+            drop(copies);
+            if let Some(message) = &mut self.state.remote_sensors[index].message {
+                message.queued = changes;
+            }
+        }
     }
 
     /// The topics that carry a sensor, in the order of the scenario.
@@ -271,7 +312,12 @@ impl Sensors {
             if self.fence.receive(payload) {
                 self.has_current_states = false;
                 self.old_publishers = OldPublishers::default();
+                let was_known = self.state.remote_sensors.iter().any(|it| it.origin.is_some());
+                let queued = std::mem::take(&mut self.queued);
                 self.merge(now, Origin::Restored);
+                if !was_known {
+                    self.show_queued_changes(&queued);
+                }
                 self.show_bridge(now);
             }
             return;
@@ -357,13 +403,21 @@ impl Sensors {
             if is_retained && self.has_current_states && self.values[*place].is_some() {
                 continue;
             }
+            if kept == Some(Kept::Session) && !self.settings.topics[at].publish {
+                self.queued.add(*place, value);
+            }
             match known.get_mut(place) {
                 Some(message) if message.value == *value => message.is_retained |= is_retained,
                 _ => {
-                    let topic = self.settings.topics[at].topic.clone();
-                    let liveness = Liveness::NotWatched;
-                    let message =
-                        StateMessage { topic, kept, is_retained, liveness, value: value.clone() };
+                    let message = StateMessage {
+                        topic: self.settings.topics[at].topic.clone(),
+                        kept,
+                        is_retained,
+                        liveness: Liveness::NotWatched,
+                        value: value.clone(),
+                        differs_from: None,
+                        queued: Arc::default(),
+                    };
                     known.insert(*place, message);
                 }
             }

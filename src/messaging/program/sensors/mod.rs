@@ -23,6 +23,7 @@ mod machine;
 pub mod payload;
 #[doc(hidden)]
 pub mod preset;
+mod queued;
 pub(super) mod read;
 mod remote;
 mod send_window;

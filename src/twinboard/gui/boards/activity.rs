@@ -9,7 +9,12 @@ use twinboard_messaging::program::sensor::{self, Kept};
 use twinboard_messaging::program::sensors::SensorTopic;
 use twinboard_messaging::program::state::Line;
 use twinboard_messaging::program::{Origin, SensorState};
-use twinboard_messaging::text::{joined, visible};
+use twinboard_messaging::text::{counted, joined, visible};
+
+use crate::gui::texts::restore_text::Difference;
+
+/// More queued changes than these are counted, not named.
+const MAX_CHANGES: usize = 8;
 
 /// The last thing that a program has done with its states.
 pub(super) struct Activity {
@@ -96,10 +101,10 @@ fn arrival_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String> {
 fn start_texts(program: &ProgramView, at: Duration) -> Vec<String> {
     let state = &program.state;
     let sensors = || state.own_sensors.iter().chain(&state.remote_sensors);
+    let restored = || sensors().filter(|sensor| sensor.origin == Some((Origin::Restored, at)));
     let topics = |kept| {
-        let restored = sensors().filter(|sensor| sensor.origin == Some((Origin::Restored, at)));
         let mut topics: Vec<&Topic> = Vec::new();
-        for message in restored.filter_map(|sensor| sensor.message.as_ref()) {
+        for message in restored().filter_map(|sensor| sensor.message.as_ref()) {
             if message.kept == kept && !topics.contains(&&message.topic) {
                 topics.push(&message.topic);
             }
@@ -112,7 +117,23 @@ fn start_texts(program: &ProgramView, at: Duration) -> Vec<String> {
         let long = format!("Started with the default for {}.", sensor::list(assumed));
         return vec![long, "Started with defaults.".to_owned()];
     }
-    let mut texts = match (topics(Some(Kept::Retained)), topics(Some(Kept::Session))) {
+    if let Some(Difference { taken, other, sensors }) = Difference::among(restored()) {
+        return vec![
+            format!("{other} and {taken} differ for {sensors}. It took {taken}."),
+            format!("{other} differs, so it took {taken}."),
+            format!("It took {taken}."),
+        ];
+    }
+    let retained = topics(Some(Kept::Retained));
+    let mut texts = Vec::new();
+    if let Some(changes) = queued_changes(restored()) {
+        if let Some(retained) = &retained {
+            texts.push(format!("Queued: {changes}. Restored from the retained {retained}."));
+            texts.push(format!("Queued: {changes}. Restored from {retained}."));
+        }
+        texts.push(format!("Queued: {changes}."));
+    }
+    texts.extend(match (retained, topics(Some(Kept::Session))) {
         (Some(retained), Some(queued)) => vec![
             format!("Restored from the retained {retained} and the queued {queued}."),
             format!("Restored from the retained {retained} and its queue."),
@@ -131,7 +152,29 @@ fn start_texts(program: &ProgramView, at: Duration) -> Vec<String> {
             ]
         }
         (None, None) => Vec::from_iter(topics(None).map(|live| format!("Restored from {live}."))),
-    };
+    });
     texts.push("Restored its states.".to_owned());
     texts
+}
+
+/// The changes that the queue of the session has brought, in their order: "sensor 1 KO, then OK".
+fn queued_changes<'a>(sensors: impl Iterator<Item = &'a SensorState>) -> Option<String> {
+    let mut changes = Vec::new();
+    for sensor in sensors {
+        let message = sensor.message.iter().filter(|it| it.kept == Some(Kept::Session));
+        changes.extend(message.flat_map(|it| it.queued.iter()).map(|it| (it, &sensor.name)));
+    }
+    if changes.len() > MAX_CHANGES {
+        return Some(counted(changes.len(), "change"));
+    }
+    changes.sort_by_key(|(change, _)| change.order);
+    let mut last = None;
+    let texts = changes.into_iter().map(|(change, name)| {
+        if last.replace(name) == Some(name) {
+            format!("then {}", change.words)
+        } else {
+            format!("{} {}", name.title(), change.words)
+        }
+    });
+    texts.reduce(|text, next| format!("{text}, {next}"))
 }

@@ -1,4 +1,4 @@
-//! Applies a click on a switch of a node, and says what it has done and when that will show.
+//! Applies a click on a switch of a node, and says what it has done.
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::NodeName;
@@ -34,9 +34,6 @@ pub(super) fn apply(
     }
     if switch == NodeSwitch::Retain(false) {
         message.suggestion = Suggestion::of_old_retained(snapshot, node);
-    }
-    if !switch.is_on() && message.suggestion.is_none() {
-        message.text += " The effect shows at the next failure.";
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! Shows the [account](twinboard_execution::verdict::account) in the notice line. When the user closes that
-//! notice, the line and the header count from there. Cards and reports keep the whole run.
+//! notice or changes a switch, the window counts from there. Reports keep the whole run.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -49,6 +49,12 @@ pub(super) struct Fates {
 }
 
 impl Fates {
+    /// Closes the callouts of the messages that have arrived.
+    pub(super) fn close_delivered(&mut self) {
+        let delivered = self.latest.iter().filter(|fate| fate.caption.tone == Tone::Delivered);
+        self.closed.extend(delivered.map(|fate| fate.began));
+    }
+
     /// Chooses the subjects, and reads their fates from the trace if something has changed.
     fn update(
         &mut self,
@@ -144,7 +150,8 @@ impl Lab {
             }
             let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
             if fate.caption.tone == Tone::Waits && waited > 0 {
-                callout.title += &format!(", for {}", text::duration(waited));
+                callout.title +=
+                    &format!(", for {}", text::duration(waited).replace(' ', "\u{a0}"));
             }
             if is_undelivered && cx.clock.is_real_time() {
                 // The waiting time in the callout and on the timeline needs frames to go on.

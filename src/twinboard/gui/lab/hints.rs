@@ -1,12 +1,15 @@
 //! Chooses what the notice line tells a user who has just started. It says what was found in the
-//! user's folder, whose brokers run here as copies. Otherwise it gives two hints, each until it was
-//! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary.
+//! user's folder, whose brokers run here as copies. Otherwise it gives hints, each until it was
+//! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary. For the
+//! dual board, they are the README's four things, and then its three switches.
 
 use lucide_icons::Icon;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::system::{Action as NodeAction, NodeName};
 use twinboard_execution::trace::Event;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView};
-use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::program::Origin;
 use twinboard_messaging::program::state::PUBLISHED;
 
@@ -17,6 +20,7 @@ use crate::gui::style::text::capitalized;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 use crate::gui::widgets::button::Button;
+use crate::gui::widgets::node_switch;
 use crate::gui::{map, parts};
 
 /// Which hints are still due.
@@ -27,6 +31,8 @@ pub(crate) struct Hints {
     pub(super) are_done: bool,
     /// Whether the first hint was followed. A restart of the program would hide that.
     has_tried: bool,
+    /// The text of the hint that is due.
+    pub(super) next: Option<String>,
     /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
     pub(super) has_copies: bool,
     /// Whether to say that the programs have no windows of their own here, and how to open them.
@@ -42,21 +48,26 @@ pub(super) enum Hint {
 
 impl Hints {
     /// The hint to show now; `None` when all were followed or closed. `has_windows` says whether
-    /// the programs have windows of their own.
-    pub(super) fn notice(&mut self, snapshot: &Snapshot, has_windows: bool) -> Option<Notice> {
+    /// the programs have windows of their own, and `tried` has the switches that were turned off.
+    pub(super) fn notice(
+        &mut self,
+        snapshot: &Snapshot,
+        has_windows: bool,
+        tried: &[NodeSwitch],
+    ) -> Option<Notice> {
         // The note about the single window ends with the user's first command.
         self.tells_of_one_window &= snapshot.commands_done == 0;
         if self.has_copies {
             return Some(copies_notice(snapshot));
         }
-        let next = if self.are_done {
+        self.next = if self.are_done {
             None
         } else {
-            next_hint(snapshot, has_windows, &mut self.has_tried)
+            next_hint(snapshot, has_windows, tried, &mut self.has_tried)
         };
-        self.are_done = next.is_none();
+        self.are_done = self.next.is_none();
         let why = "Separate windows would cover each other on this screen.";
-        let notice = match next {
+        let notice = match &self.next {
             Some(next) => Notice::new(Level::Normal, next),
             None if self.tells_of_one_window => Notice::new(Level::Normal, why),
             None => return None,
@@ -96,7 +107,12 @@ fn copies_notice(snapshot: &Snapshot) -> Notice {
 
 /// The hint about what the user has not tried yet: first to cause a message, and then to cut a bridge. `None` if all was
 /// tried.
-fn next_hint(snapshot: &Snapshot, has_windows: bool, has_tried: &mut bool) -> Option<String> {
+fn next_hint(
+    snapshot: &Snapshot,
+    has_windows: bool,
+    tried: &[NodeSwitch],
+    has_tried: &mut bool,
+) -> Option<String> {
     if snapshot.hosts.is_empty() {
         return Some(
             "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
@@ -108,7 +124,95 @@ fn next_hint(snapshot: &Snapshot, has_windows: bool, has_tried: &mut bool) -> Op
     if !*has_tried {
         return Some(hint.text);
     }
-    bridge_hint(snapshot, hint.again).or_else(|| failover_hint(snapshot))
+    let Some(cards) = Cards::of(snapshot) else {
+        return bridge_hint(snapshot, hint.again).or_else(|| failover_hint(snapshot));
+    };
+    let again =
+        format!("click a sensor of {}", names::part(&snapshot.system, cards.first.name.as_str()));
+    let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
+    cards
+        .stop_hint(snapshot, has_windows, &again)
+        .filter(|_| !is_cut)
+        .or_else(|| bridge_hint(snapshot, &again))
+        .or_else(|| slow_motion_hint(snapshot, &again))
+        .or_else(|| cards.switch_hint(snapshot, tried))
+}
+
+/// The two monitors of a dual board.
+struct Cards<'a> {
+    first: &'a ProgramView,
+    second: &'a ProgramView,
+}
+
+impl<'a> Cards<'a> {
+    fn of(snapshot: &'a Snapshot) -> Option<Self> {
+        let of_kind =
+            |kind| snapshot.programs().map(|(_, it)| it).find(|it| it.setup.kind.name == kind);
+        Some(Self { first: of_kind("card1")?, second: of_kind("card2")? })
+    }
+
+    /// The hint to stop the second monitor, `click` a sensor, and start it, until it was started.
+    fn stop_hint(&self, snapshot: &Snapshot, has_windows: bool, click: &str) -> Option<String> {
+        let lane = snapshot.lab.history.part(self.second.name.as_str());
+        let mut commands = lane.iter().filter_map(|change| Some((change.at, change.command()?)));
+        if commands
+            .clone()
+            .any(|(_, it)| matches!(it, Event::Node { action: NodeAction::Start, .. }))
+        {
+            return None;
+        }
+        let name = names::part(&snapshot.system, self.second.name.as_str());
+        let place =
+            if has_windows { format!("in the window of {name}") } else { format!("on {name}") };
+        let Some((stopped_at, _)) = commands.next_back().filter(|_| !self.second.run.is_alive())
+        else {
+            return Some(format!("Click \"Stop\" {place}, {click}, and then click \"Start\"."));
+        };
+        let mut origins = self.first.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
+        Some(if origins.any(|(origin, at)| origin == Origin::Clicked && at > stopped_at) {
+            format!("Now click \"Start\" {place}.")
+        } else {
+            format!("{}, and then click \"Start\" {place}.", capitalized(click))
+        })
+    }
+
+    /// The hint to turn off the next of the three switches that the user has not tried.
+    fn switch_hint(&self, snapshot: &Snapshot, tried: &[NodeSwitch]) -> Option<String> {
+        let monitor = self.second.name.clone();
+        let broker = NodeName::new(snapshot.broker_of(self.second)?.as_str());
+        let switches = [
+            (&monitor, NodeSwitch::Retain(false), NodeSwitch::Retain(true)),
+            (&monitor, NodeSwitch::PersistentSession(false), NodeSwitch::PersistentSession(true)),
+            (&broker, NodeSwitch::Disk(false), NodeSwitch::Disk(true)),
+        ];
+        let (node, _, on) = switches.into_iter().find(|(node, off, on)| {
+            let positions = snapshot.system.find(node).map(NodeSwitch::all_of).unwrap_or_default();
+            !tried.contains(off) && positions.contains(on)
+        })?;
+        let name = names::part(&snapshot.system, node.as_str());
+        Some(format!(
+            "To see what \"{}\" saves, switch it off on {name}, here on the map.",
+            node_switch::label(on)
+        ))
+    }
+}
+
+/// The hint to break a handshake, until slow motion was switched on. `click` says how to cause a message.
+fn slow_motion_hint(snapshot: &Snapshot, click: &str) -> Option<String> {
+    let is_hold = |event: &Event| matches!(event, Event::Cable { command: CableCommand::Set(fault), .. } if matches!(fault.kind, FaultKind::Hold(_)));
+    let was_used = snapshot.trace.iter().any(|entry| is_hold(&entry.event));
+    if was_used || !has_bridges(snapshot) || !map::has_open_cards(snapshot) {
+        return None;
+    }
+    Some(format!(
+        "Click \"Slow motion\" at the bridge, {click}, and then \"Next\" and \"Break here\"."
+    ))
+}
+
+fn has_bridges(snapshot: &Snapshot) -> bool {
+    snapshot.brokers().any(|(_, broker)| {
+        !broker.bridges.is_empty() && !parts::remote::is_remote(snapshot, broker)
+    })
 }
 
 /// The hint to let a standby take over, until the user has broken anything. `None` without a standby.
@@ -185,14 +289,11 @@ fn message_hint(snapshot: &Snapshot, has_windows: bool) -> MessageHint {
 /// The hint to cut a bridge, or to mend it. `again` says how to cause another message meanwhile. `None` without bridges,
 /// and once one was mended.
 fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
-    let has_bridges = snapshot.brokers().any(|(_, broker)| {
-        !broker.bridges.is_empty() && !parts::remote::is_remote(snapshot, broker)
-    });
     let mut events = snapshot.trace.iter().map(|entry| &entry.event);
     let is_mended =
         events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
     let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
-    if !has_bridges || is_mended {
+    if !has_bridges(snapshot) || is_mended {
         return None;
     }
     // Only the open card of a bridge has these buttons on the map.

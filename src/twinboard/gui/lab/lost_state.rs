@@ -1,13 +1,13 @@
-//! The notices about states that sensors have lost in a restart, and about a deleted state that is
-//! back. It remembers which losses the user has closed.
+//! The notices about states that sensors have lost in a restart, and about a deleted or replaced state
+//! that is back. It remembers which losses the user has closed.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{NodeName, System};
+use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::loss_text::{first_group, reason, title};
-use twinboard_execution::world::reading::lost_states::{LossReason, LostState};
+use twinboard_execution::world::reading::lost_states::{LostState, lost_states};
 use twinboard_messaging::program::SensorName;
 use twinboard_messaging::text::visible;
 
@@ -20,8 +20,6 @@ use crate::gui::texts::names;
 #[derive(Debug, Default)]
 pub(super) struct KnownLosses {
     closed: BTreeSet<LossKey>,
-    /// The losses whose switch was off in the last frame. Switching it on closes them.
-    of_switches: BTreeSet<LossKey>,
 }
 
 /// A loss's program, its sensor, and since when that had the lost state.
@@ -31,11 +29,12 @@ impl KnownLosses {
     /// The losses that the user has not closed.
     pub(super) fn undismissed<'a>(&mut self, cx: &'a ViewContext) -> Vec<&'a LostState> {
         let all = cx.lost_states();
-        let of_switches = all.iter().filter(|loss| is_switch_off(&cx.system, loss)).map(key);
-        let before = std::mem::replace(&mut self.of_switches, of_switches.collect());
-        self.closed.extend(&before - &self.of_switches);
         self.closed.retain(|known| all.iter().any(|loss| key(loss) == *known));
         all.iter().filter(|loss| !self.closed.contains(&key(loss))).collect()
+    }
+
+    pub(super) fn close_all(&mut self, snapshot: &Snapshot) {
+        self.closed.extend(lost_states(snapshot).iter().map(key));
     }
 
     /// Closes the losses that the line shows now.
@@ -45,26 +44,24 @@ impl KnownLosses {
     }
 }
 
-/// Whether a switch has caused this loss, and is still off.
-fn is_switch_off(system: &System, loss: &LostState) -> bool {
-    let (node, switch) = match &loss.reason {
-        LossReason::NotRetained => (loss.program.clone(), NodeSwitch::Retain(false)),
-        LossReason::NoPersistence(board) => {
-            (NodeName::new(board.as_str()), NodeSwitch::Disk(false))
-        }
-        _ => return false,
-    };
-    system.find(&node).is_some_and(|node| NodeSwitch::all_of(node).contains(&switch))
-}
-
 fn key(loss: &LostState) -> LossKey {
     (loss.program.clone(), loss.sensor.clone(), loss.since)
 }
 
-/// Explains for a while why a retained message is back that the user has just deleted.
+/// Explains for a while why a program's message is back that the user has just deleted or replaced.
 pub(super) fn republished(cx: &ViewContext) -> Option<Notice> {
     const SHOWN_FOR: Duration = Duration::from_secs(20);
     let history = &cx.lab.history;
+    if let Some(replacement) = history.retention.last_replacement()
+        && cx.now < replacement.at + SHOWN_FOR
+        && history.last_command.as_ref().is_none_or(|command| command.at < replacement.at)
+    {
+        let name = names::part(&cx.system, replacement.program.as_str());
+        let topic = visible(replacement.topic);
+        let text = "It restores its states from that topic, so it has published its own again. Stop that program first.";
+        let title = format!("{name} has replaced another client's message on {topic}.");
+        return Some(Notice::new(Level::Normal, text).titled(title));
+    }
     let deletion = history.retention.deletions().into_iter().find(|deletion| {
         deletion.republished_at.is_some_and(|at| cx.now < at + SHOWN_FOR)
             && history.last_command.as_ref().is_none_or(|command| command.at < deletion.at)

@@ -8,6 +8,7 @@ mod bridge_buttons;
 mod demo;
 mod details;
 mod earlier_work;
+mod experiment;
 mod fates;
 mod findings;
 mod header;
@@ -36,6 +37,7 @@ use twinboard_configuration::system::{CableName, HostName, NodeName};
 
 use self::demo::Demos;
 use self::earlier_work::EarlierWork;
+use self::experiment::Experiments;
 use self::fates::Fates;
 use self::hints::Hints;
 use self::notice_line::Line;
@@ -102,6 +104,7 @@ pub(crate) struct Lab {
     pub hints: Hints,
     earlier_work: EarlierWork,
     demos: Demos,
+    experiments: Experiments,
     /// The button *Test*, and its results.
     testing: Testing,
     /// `None` unless there is a reset that can be undone.
@@ -219,6 +222,8 @@ impl Lab {
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
         if !self.is_teaching() {
+            self.follow_experiment(cx);
+            self.map.account = Some(self.line.dismissed_account.rest(cx));
             self.follow_slow_motion(ui.ctx(), frame);
             self.follow_fates(ui, frame, &wrong);
         }
@@ -277,7 +282,8 @@ impl Lab {
             self.split.is_large = false;
         }
         if let Some(dialog) = &mut self.why_restore {
-            dialog.follow(cx);
+            let losses = self.line.known_losses.undismissed(cx);
+            dialog.follow(cx, losses, self.line.dismissed_account.rest(cx));
             let stays_open = dialog.show(ui);
             if !stays_open {
                 self.why_restore = None;

@@ -94,8 +94,10 @@ struct Confirmation {
 }
 
 impl Confirmation {
-    fn notice(&self) -> Notice {
+    /// `next` says what to do now, and may be empty.
+    fn notice(&self, next: &str) -> Notice {
         let Self { title, text, suggestion, .. } = self;
+        let text = format!("{} {}", text.trim_end(), if title.is_none() { next } else { "" });
         let level = if title.is_some() { Level::Normal } else { self.level };
         let mut notice =
             Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
@@ -120,6 +122,7 @@ pub(super) enum Action {
     CloseConfirmation,
     CloseMistake(Cause, SessionKey),
     CloseLosses,
+    CloseExperiment,
     DismissAccount,
     CloseRetainedAgain,
     Start(NodeName),
@@ -212,7 +215,7 @@ impl Line {
     }
 
     /// The notice about what the user has just done. `sent` is how many requests the windows have sent so far.
-    fn confirmation(&mut self, ui: &Ui, sent: u64) -> Option<Notice> {
+    fn confirmation(&mut self, ui: &Ui, sent: u64, next: &str) -> Option<Notice> {
         let shown = self.confirmation.as_mut()?;
         let has_sent_more = *shown.sent.get_or_insert(sent) != sent;
         // A confirmation with a suggestion does not run out.
@@ -220,7 +223,7 @@ impl Line {
             let ended = self.confirmation.take().filter(|ended| ended.suggestion.is_some());
             self.earlier_suggestion = ended.or(self.earlier_suggestion.take());
         }
-        self.confirmation.as_ref().map(Confirmation::notice)
+        self.confirmation.as_ref().map(|shown| shown.notice(next))
     }
 
     /// The newest mistake of a client that the user has not dismissed.
@@ -317,7 +320,7 @@ impl Lab {
             }
         }
         // These follow the system in each frame, even if another notice is shown.
-        let restored = self.restored(snapshot);
+        let mut restored = self.restored(snapshot);
         let command = self.line.command(ui, snapshot);
         let retained_again = self.line.dismissed_account.retained_notice(snapshot);
         self.make_way_for_callout(ui);
@@ -334,6 +337,15 @@ impl Lab {
         // below what the user does.
         let new_ports =
             if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
+        let hint = self.hints.notice(snapshot, self.map.has_windows, &self.experiments.tried);
+        let is_result = restored.as_ref().is_some_and(|it| it.level == Some(Level::Warn));
+        // The sentence about a start stays until the next click, so it has to name that click.
+        if let (Some(restored), Some(next)) = (&mut restored, &self.hints.next)
+            && !is_result
+            && snapshot.commands_done > 0
+        {
+            restored.text += &format!("\nNext: {next}");
+        }
         let mut of_start = new_ports.or_else(|| lost_state::republished(snapshot)).or(restored);
         let first = urgent.or_else(|| of_start.take_if(|_| self.earlier_work.names_only_edits()));
         if let Some(notice) = self.earlier_work.notice(first, snapshot) {
@@ -341,7 +353,6 @@ impl Lab {
         }
         // A hint follows the words of a callout that has no room on the map.
         let fate = self.map.callouts.unplaced.as_ref().map(|callout| format!("{}.", callout.title));
-        let hint = self.hints.notice(snapshot, self.map.has_windows);
         let hint = hint.map(|hint| hint.titled(fate.unwrap_or_default()));
         let is_slow = snapshot.cables.iter().any(CableView::is_in_slow_motion);
         let command = if is_slow {
@@ -354,12 +365,12 @@ impl Lab {
             .or_else(|| command.map(|text| Notice { text, ..Notice::default() }))
             .or_else(|| self.line.dismissed_account.warning(snapshot))
             .or_else(|| self.line.first_error(&ports))
-            .or_else(|| self.line.earlier_suggestion.as_ref().map(Confirmation::notice))
+            .or_else(|| self.line.earlier_suggestion.as_ref().map(|shown| shown.notice("")))
             .or(retained_again)
             .or(hint)
             .or_else(|| self.unplaced_callout(Callouts::All))
             .unwrap_or_default();
-        if !is_slow && map::can_replay(snapshot, self.line.start.as_deref()) {
+        if !is_slow && !is_result && map::can_replay(snapshot, self.line.start.as_deref()) {
             let hint = "Show the packets of the last start, click, message or loop again (S)";
             let replay = Button::quiet("Replay slowly").icon(Icon::Repeat).hint(hint);
             notice.buttons.insert(0, (replay, Action::Replay));
@@ -410,11 +421,21 @@ impl Lab {
         {
             return Some(notice);
         }
+        let experiment = self.experiments.current.as_ref();
+        let steps = experiment.and_then(|it| it.notice(snapshot));
+        let next = match &steps {
+            Some(steps) => &steps.text,
+            None if experiment.is_some_and(|it| !it.has_started) => {
+                "The effect shows at the next failure."
+            }
+            None => "",
+        };
         self.line
-            .confirmation(ui, frame.outbox.sent())
+            .confirmation(ui, frame.outbox.sent(), next)
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
             .or_else(|| self.line.mistake(snapshot).filter(|_| tells_mistakes))
+            .or(steps)
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))
             .or_else(|| self.demos.notice(snapshot, &self.verdict.text))
@@ -434,7 +455,15 @@ impl Lab {
         if self.line.start.is_some() {
             notice.buttons.insert(0, (why_button(), Action::Why));
         }
-        Some(notice)
+        Some(self.with_switch_back(notice))
+    }
+
+    /// Lets the result of an experiment offer to turn its switch on again.
+    fn with_switch_back(&self, mut result: Notice) -> Notice {
+        if let Some(experiment) = self.experiments.current.as_ref().filter(|it| it.has_started) {
+            result.buttons.insert(0, experiment.switch_back());
+        }
+        result
     }
 
     /// The callout for which the map has no room, as a notice.
@@ -472,9 +501,13 @@ impl Lab {
             return None;
         }
         let text = text?;
+        let is_result = self.experiments.current.as_ref().is_some_and(|it| it.has_started);
         let notice =
             match account_text::missed_changes(snapshot, &line.dismissed_account.rest(snapshot)) {
-                Some(missed) => Notice::new(Level::Warn, format!("{text} {missed}")),
+                Some(missed) if is_result => {
+                    self.with_switch_back(Notice::new(Level::Warn, missed))
+                }
+                Some(missed) => Notice::new(Level::Warn, format!("{missed} {text}")),
                 None => Notice::new(Level::Normal, text),
             };
         let notice = notice.with(why_button(), Action::Why);
@@ -508,6 +541,7 @@ impl Lab {
                 self.line.known_losses.close_shown(cx);
                 self.line.dismissed_account.dismiss_misses(cx);
             }
+            Action::CloseExperiment => self.experiments.current = None,
             Action::Start(node) => {
                 outbox.send(Command::Node { node: node.clone(), action: system::Action::Start });
                 outbox.request(AppRequest::Reopen(node));
@@ -551,8 +585,16 @@ impl Lab {
         self.forget_old_reset(frame.cx);
         self.demos.play(frame);
         self.hints.are_done = true;
-        self.line.confirmation = None;
+        self.forget_run();
         self.covers_map = false;
+    }
+
+    /// Ends the notices about the run that a fresh start ends.
+    pub(super) fn forget_run(&mut self) {
+        self.line.confirmation = None;
+        self.line.earlier_suggestion = None;
+        self.line.closed = None;
+        self.experiments.current = None;
     }
 }
 

@@ -55,8 +55,8 @@ impl Lab {
         self.map.layout.rearrange(None);
         self.demos.act(DemoAction::End, frame);
         self.map.selected = None;
+        self.forget_run();
         self.line.failure = None;
-        self.line.closed = None;
         self.editor.take_message();
         let mut text = "Reset the system to its original files, state and layout.".to_owned();
         let keeps_drafts = IN_BROWSER || self.editor.data_keeper().is_some();

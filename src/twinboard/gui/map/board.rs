@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use egui::{Align2, Rect, Response, Sense, Ui, vec2};
 use lucide_icons::Icon;
 use twinboard_configuration::system::{Command, HostName};
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::HostView;
 use twinboard_messaging::text::counted;
@@ -54,6 +55,8 @@ pub(super) struct Abilities {
 /// The inputs from which all cards of one frame are built.
 pub(super) struct Sources<'a> {
     pub cx: &'a ViewContext,
+    /// The part of the account whose misses and duplicates the cards show.
+    pub account: &'a Account,
     pub traffic: &'a Traffic,
     /// Whether each program shows the true states of sensors. `None` if that is not to be marked.
     pub accuracies: Option<&'a Accuracies>,
@@ -84,7 +87,7 @@ impl BoardCard {
             nodes.insert(1, listener);
         }
         if !sources.are_tiles {
-            guests.extend(client::outside_cards(sources.cx, host));
+            guests.extend(client::outside_cards(sources, host));
         }
         Self {
             id: host.name.clone(),

@@ -1,6 +1,7 @@
 //! Builds all cards of one frame from a snapshot, and chooses the [`Style`] in which cables are shown.
 
 use egui::{Rect, Ui};
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, HostView};
 
@@ -77,6 +78,7 @@ pub(crate) fn has_program_cards(snapshot: &Snapshot) -> bool {
 impl Cards {
     pub(super) fn new(
         cx: &ViewContext,
+        account: &Account,
         traffic: &Traffic,
         accuracies: Option<&Accuracies>,
         abilities: Abilities,
@@ -88,6 +90,7 @@ impl Cards {
         let cut = cx.cables.iter().filter(|cable| cable.state != CableState::Whole);
         let sources = Sources {
             cx,
+            account,
             traffic,
             accuracies,
             abilities,

@@ -15,6 +15,7 @@ use twinboard_messaging::program::{command, console};
 use twinboard_messaging::text::{counted, visible};
 
 use super::Selection;
+use super::board::Sources;
 use super::line::Line;
 use super::node::{CardAction, NodeCard};
 use crate::gui::texts::clients::{self, OutsideClient};
@@ -31,9 +32,9 @@ pub(super) fn route_of(connection: &Connection) -> CableName {
 }
 
 /// The cards of the clients that connect to the public ports of the board's broker.
-pub(super) fn outside_cards(snapshot: &Snapshot, host: &HostView) -> Vec<NodeCard> {
-    let all = OutsideClient::all(snapshot, host);
-    all.iter().map(|client| outside_card(snapshot, host, client)).collect()
+pub(super) fn outside_cards(sources: &Sources<'_>, host: &HostView) -> Vec<NodeCard> {
+    let all = OutsideClient::all(sources.cx, host);
+    all.iter().map(|client| outside_card(sources, host, client)).collect()
 }
 
 /// Whether the node is a client of the console that needs no card any more: it has ended, and has
@@ -46,7 +47,8 @@ pub(super) fn has_left(snapshot: &Snapshot, node: &NodeView) -> bool {
         && clients::mistakes(snapshot, |client| client.belongs_to(&program.name)).next().is_none()
 }
 
-fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>) -> NodeCard {
+fn outside_card(sources: &Sources<'_>, host: &HostView, client: &OutsideClient<'_>) -> NodeCard {
+    let snapshot = sources.cx;
     let id = if client.seen.is_some_and(Client::is_anonymous) {
         host.name.to_string()
     } else {
@@ -64,7 +66,7 @@ fn outside_card(snapshot: &Snapshot, host: &HostView, client: &OutsideClient<'_>
     card.remarks = client.address().iter().map(ToString::to_string).collect();
     card.action = client.cut_or_mend(snapshot).map(CardAction::Client);
     card.lines.push(Line::Session(client.session_texts()));
-    let account = snapshot.lab.account.of(|subscriber| subscriber.session == client.session);
+    let account = sources.account.of(|subscriber| subscriber.session == client.session);
     card.exceptions = account.warnings().each_count(&Outcome::WARNINGS);
     card.mark_mistakes(snapshot, |judged| judged.session == client.session);
     card

@@ -70,6 +70,7 @@ use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_configuration::system::{CableName, HostName, NodeName, System};
 use twinboard_execution::trace::PacketEvent;
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::verdict::ledger::SessionKey;
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::cable::fault::{CutBefore, Hold};
@@ -146,6 +147,8 @@ pub(crate) struct Map {
     pub can_build: bool,
     /// The system after the last edit, so that a switch need not wait for the world.
     pub edited: Option<Arc<System>>,
+    /// What has become of the messages since the user's last result; `None` to count the whole run.
+    pub account: Option<Account>,
     /// Whether the programs have windows of their own.
     pub has_windows: bool,
     /// The nodes whose switches had room in the last frame.
@@ -179,7 +182,8 @@ impl Map {
         let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
         let abilities =
             board::Abilities { can_edit: self.can_build, can_publish: !self.is_of_lesson() };
-        let cards = Cards::new(cx, &self.traffic, accuracies, abilities);
+        let account = self.account.as_ref().unwrap_or(&cx.lab.account);
+        let cards = Cards::new(cx, account, &self.traffic, accuracies, abilities);
         // The room for the buttons that start and stop the nodes of a cluster.
         let buttons = cluster::room(ui, cx, room.width);
         room.width -= buttons.x;

@@ -28,12 +28,9 @@ pub(crate) struct Picture {
 
 impl Picture {
     pub(crate) fn of(snapshot: Snapshot) -> Self {
-        let cards = Cards::new(
-            &ViewContext::new(snapshot.into()),
-            &Traffic::default(),
-            None,
-            Abilities::default(),
-        );
+        let cx = ViewContext::new(snapshot.into());
+        let cards =
+            Cards::new(&cx, &cx.lab.account, &Traffic::default(), None, Abilities::default());
         let structure = &cards.structure;
         let grid = &Grid::plans(structure, PER_ROW)[0];
         let cells = structure.boards.iter().map(|(id, _)| grid.boards[id]);

@@ -27,7 +27,7 @@ pub(crate) struct Statement {
 
 /// Builds the cards as the map does, and returns what each node's and each cable's card says.
 pub(crate) fn statements(cx: &ViewContext) -> Vec<Statement> {
-    let cards = Cards::new(cx, &Traffic::default(), None, Abilities::default());
+    let cards = Cards::new(cx, &cx.lab.account, &Traffic::default(), None, Abilities::default());
     let nodes = cards.boards.into_iter().flat_map(|board| board.nodes).map(|node| {
         let lines = node.lines.iter().filter_map(|line| match line {
             Line::State(texts, _)

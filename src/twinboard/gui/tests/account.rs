@@ -48,7 +48,7 @@ fn a_clean_bridge_leaves_the_displays_right_and_two_clicks_missed() {
     let mut app = TestApp::sized(&lab.mend("bridge_to_broker1").snapshot(), vec2(1028.0, 724.0));
     app.frames(30);
     app.expect(&[
-        "The displays are up to date, but Card 2 monitor missed 2 of",
+        "The displays are up to date, but Card 2 monitor missed 2 messages",
         "had a clean session",
     ]);
     let painted = app.painted();
@@ -59,12 +59,12 @@ fn a_clean_bridge_leaves_the_displays_right_and_two_clicks_missed() {
     assert!(wide.painted().contains(&"2 messages missed"), "{:?}", wide.painted());
 
     app.click("Dismiss the count");
-    app.expect(&["The displays are up to date", "Card 2 monitor: Connected, 2 messages missed"]);
+    assert!(app.shows("The displays are up to date") && !app.shows_part("missed"));
     lab.execute(Command::FreshStart);
     assert_eq!(told(&mut lab), NOTHING);
     lab.cut("bridge_to_broker1").click("card1_monitor", 1).click("card1_monitor", 2);
     app.update(&lab.mend("bridge_to_broker1").snapshot());
-    app.expect(&["Card 2 monitor missed 1 of"]);
+    app.expect(&["Card 2 monitor missed 1 message"]);
 }
 
 #[test]

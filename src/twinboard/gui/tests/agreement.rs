@@ -67,7 +67,8 @@ pub(super) fn check_numbers(cx: &ViewContext, missed: &Misses) -> Result<(), Str
     let unwarned = account.of(|it| it.count(Outcome::Missed) > 0 && !is_warned(it));
     let warned = missed.len().saturating_sub(unwarned.subscribers.len());
     let told = if warned == 0 { missed.len() } else { warned };
-    let messages = sum(&header, &["missed # of", "# message missed", "# messages missed"]);
+    let messages =
+        sum(&header, &["missed # of", "missed # message", "# message missed", "# messages missed"]);
     let is_of_one = told == 1 && missed.iter().any(|(_, count)| *count == messages);
     ensure(messages == 0 || is_of_one, &header)?;
     let subscribers = sum(&header, &["# subscribers missed"]);

@@ -10,6 +10,7 @@ mod agreement;
 mod controls;
 mod devices;
 mod diagram;
+mod experiments;
 mod journeys;
 mod judge;
 mod layout;

@@ -51,28 +51,20 @@ fn what_was_not_possible_is_shown_until_the_next_action() {
 
 #[test]
 fn hints_go_away_when_they_are_followed() {
-    let mut snapshot = fixtures::dual_board();
-    for name in ["card1_monitor", "card2_monitor"] {
-        for sensor in &mut program_mut(&mut snapshot, name).state.own_sensors {
-            sensor.origin = None;
-        }
-    }
-    let mut app = TestApp::new(&snapshot);
-    app.expect(&["Click a sensor of Card 1 monitor"]);
-    app.update(&fixtures::dual_board());
-    assert!(
-        !app.shows_part("Click a sensor of Card 1 monitor")
-            && app.shows_part("at a bridge, and click a sensor again")
-    );
-    let mut mended = fixtures::dual_board();
-    let cable = CableName::new("bridge_to_broker1");
-    let command = CableCommand::Mend;
-    let event = Event::Cable { cable, command };
+    const CUT: &str = "and click a sensor again";
+    let mut lab = SimLab::of(&fixtures::doors("topic # out 2"));
+    let mut app = TestApp::new(&lab.snapshot());
+    app.expect(&["Click a sensor of"]);
+    let clicked = lab.toggle("east_sensors", "door").snapshot();
+    app.update(&clicked);
+    assert!(!app.shows_part("Click a sensor of") && app.shows_part(CUT), "{:?}", app.names());
+    let mut mended = clicked.clone();
+    let event = Event::Cable { cable: CableName::new("bridge"), command: CableCommand::Mend };
     mended.trace.push_back(Arc::new(Entry { number: 2, at: Duration::from_secs(9), event }));
     app.update(&mended);
-    assert!(!app.shows_part("at a bridge, and click a sensor again"));
-    app.update(&fixtures::dual_board());
-    assert!(!app.shows_part("at a bridge, and click a sensor again"), "they do not come again");
+    assert!(!app.shows_part(CUT));
+    app.update(&clicked);
+    assert!(!app.shows_part(CUT), "they do not come again");
 }
 
 #[test]
@@ -202,12 +194,15 @@ fn a_hint_names_only_buttons_that_are_there() {
         app.frames(20);
         let names = app.names();
         let is_hint = |text: &&String| {
-            text.contains("click a sensor again") || text.contains("publish again")
+            ["click a sensor again", "click a sensor of", "publish again"]
+                .iter()
+                .any(|it| text.contains(it))
         };
         let hint = names.iter().find(is_hint);
         let hint = hint.unwrap_or_else(|| panic!("{name}: {names:?}"));
         // A hint has the names of buttons in quotes.
-        for button in hint.split('"').skip(1).step_by(2) {
+        // *Start* appears after the stop.
+        for button in hint.split('"').skip(1).step_by(2).filter(|button| *button != "Start") {
             assert!(app.find(&format!("{button} *")).is_some(), "{name}: {hint}");
         }
     }

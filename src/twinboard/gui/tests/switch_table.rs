@@ -270,7 +270,10 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
                 if is_restored { "OKO" } else { "OOO" },
                 "{case}"
             );
-            assert_eq!(window(&mut lab).shows_part("the copy on sensors/all"), !is_used, "{case}");
+            let card_1 = TestApp::window(&lab.snapshot(), CARD1, DESKTOP);
+            let source =
+                if is_restored { "from the retained sensors/all" } else { "took sensors/card1" };
+            assert!(card_1.shows_part(source), "{case}: {:?}", card_1.names());
             check_texts(&mut lab, &case, &[(RETAIN_WAS_OFF, !is_restored)]);
         }
     }

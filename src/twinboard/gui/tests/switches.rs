@@ -291,11 +291,11 @@ fn a_miss_names_its_switch_until_the_line_is_closed() {
         ],
     );
     assert!(app.shows_part("\"Persistent session\" is off on Card 2 monitor."));
-    assert!(app.shows_part("That message said \"sensor 2 KO\"."));
+    assert!(app.shows_part("It said \"sensor 2 KO\"."));
     click_slowly(&mut app, &["Close what came back"]);
     assert_eq!(app.verdict_level(), Level::Good);
     click_slowly(&mut app, &["Restart Card 1 monitor on the map", "Why?"]);
-    assert!(!app.shows_part("That message said"), "it belongs to an earlier start");
+    assert!(!app.shows_part("It said"), "it belongs to an earlier start");
 }
 
 #[test]

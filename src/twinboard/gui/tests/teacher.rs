@@ -123,7 +123,7 @@ fn a_state_that_was_dropped_is_corrected_with_one_click() {
     app.frames(100);
     app.click("Publish again");
     app.frames(20);
-    app.expect(&["The displays are up to date, but Card 2 monitor missed 1 of"]);
+    app.expect(&["The displays are up to date, but Card 2 monitor missed 1 message"]);
     app.click("The displays *");
     app.expect(&["lost the PUBLISH, and QoS 0 does not resend it"]);
 }

@@ -55,10 +55,15 @@ fn a_clean_bridge_has_no_queue_and_fetches_the_retained_message() {
 
 #[test]
 fn without_persistence_no_disk_is_named() {
-    let app = why(fail_board2(&mut changed("persistence true", "persistence false")));
+    let mut app = why(fail_board2(&mut changed("persistence true", "persistence false")));
     app.expect(&[
         "Card 2 monitor has sensor 4 OK, sensor 5 OK, sensor 6 OK. Source: Default",
         "had no persistence",
+    ]);
+    // The table comes only when the user has closed the real loss.
+    app.press(Key::Escape);
+    app.click_all(&["Close the note about lost states", "Menu", "What restores the state?"]);
+    app.expect(&[
         "The simulated restart loses sensors 4, 5, 6 even without a change.",
         "Without the brokers' disks: nothing more lost.",
     ]);
@@ -122,7 +127,7 @@ fn the_open_dialog_gets_late_states_but_no_later_clicks() {
     app.expect(&["Source: Nothing"]);
     app.update(&lab.wait(Duration::from_secs(1)).snapshot());
     app.update(&lab.click("card1_monitor", 3).snapshot());
-    app.expect(&["sensor 3 OK. Source: Board 1's broker, retained message, sensors/card1."]);
+    app.expect(&["sensor 3 OK. Source: Board 1's broker, retained message, sensors/all."]);
 }
 
 #[test]

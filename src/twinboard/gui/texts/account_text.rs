@@ -10,7 +10,7 @@ use twinboard_execution::verdict::account::{
 };
 use twinboard_execution::verdict::journey::Origin;
 use twinboard_execution::world::Snapshot;
-use twinboard_messaging::text::{brief, capitalized, listed};
+use twinboard_messaging::text::{brief, capitalized, counted, listed};
 
 use super::names;
 
@@ -45,6 +45,22 @@ pub(crate) fn details(system: &System, account: &Account) -> Vec<String> {
     by_cause(system, all, MAX_DETAILS, "The exported report shows more.")
 }
 
+/// Who and how many. A program with sensors gets no total, because that would include the messages of
+/// each start, which nobody who clicks can count.
+pub(crate) fn statement(
+    system: &System,
+    subscriber: &SubscriberAccount,
+    exception: &Exception,
+) -> String {
+    let mut programs = system.programs();
+    let has_sensors =
+        programs.any(|(_, name, it)| subscriber.is_program(name) && !it.setup.sensors.is_empty());
+    if has_sensors && exception.outcome() == Outcome::Missed {
+        return format!("{} missed {}", subscriber.name, counted(exception.messages, "message"));
+    }
+    subscriber.statement(exception)
+}
+
 /// One sentence for each of the first `most` causes, and `more` if there are others.
 fn by_cause(
     system: &System,
@@ -58,7 +74,7 @@ fn by_cause(
     {
         let alike = all.extract_if(.., |(_, other)| other.cause == first.cause);
         let statements: Vec<_> =
-            alike.map(|(subscriber, exception)| subscriber.statement(exception)).collect();
+            alike.map(|(subscriber, exception)| statement(system, subscriber, exception)).collect();
         let sentence = format!("{}: {}.", listed(statements, MAX_SUBSCRIBERS), first.why());
         texts.push(capitalized(&names::unquoted(system, &sentence)));
     }
@@ -68,10 +84,9 @@ fn by_cause(
     texts
 }
 
-/// The sentence about the newest miss. Further ones name the states in that message, and a switch
-/// that has caused the miss and is still off.
+/// The sentences about the newest miss: who has missed how many, the states in that message, and why.
 pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<String> {
-    let mut text = sentences(&snapshot.system, account, &[Outcome::Missed], 1)?;
+    let system = &snapshot.system;
     let misses = account.exceptions(&[Outcome::Missed]);
     let (subscriber, miss) = misses.iter().max_by_key(|(_, miss)| miss.example)?;
     // The example of a cause stays, even if its retained copy arrives after all.
@@ -80,18 +95,34 @@ pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<S
         .receipts(miss.example)
         .iter()
         .any(|it| it.subscriber == subscriber.id && it.live + it.retained > 0);
-    if !has_arrived
-        && let Some(states) = journeys.get(miss.example).and_then(|it| states_text(&it.payload))
-    {
-        let which = if miss.messages == 1 { "That message" } else { "The last of them" };
-        text += &format!(" {which} said \"{}\".", brief(states));
-    }
-    let (switch, words) = match miss.cause.switch() {
-        Some(switch @ NodeSwitch::PersistentSession(_)) => {
-            (switch, "\"Persistent session\" is off")
+    let states = journeys.get(miss.example).and_then(|it| states_text(&it.payload));
+    let which = if miss.messages == 1 { "It" } else { "The last one" };
+    let said = match states {
+        Some(states) if !has_arrived => format!(" {which} said \"{}\".", brief(states)),
+        _ => String::new(),
+    };
+    Some(match switch_text(snapshot, subscriber, miss) {
+        Some(switch) if misses.len() == 1 => {
+            let who = capitalized(&names::unquoted(system, &statement(system, subscriber, miss)));
+            format!("{who}.{said} Nothing was queued, because {switch}.")
         }
-        Some(switch @ NodeSwitch::Qos(_)) => (switch, "\"QoS\" is 0"),
-        _ => return Some(text),
+        Some(switch) => {
+            format!("{}{said} {switch}.", sentences(system, account, &[Outcome::Missed], 1)?)
+        }
+        None => sentences(system, account, &[Outcome::Missed], 1)? + &said,
+    })
+}
+
+/// Names the switch that has caused a miss, if it is still off.
+fn switch_text(
+    snapshot: &Snapshot,
+    subscriber: &SubscriberAccount,
+    miss: &Exception,
+) -> Option<String> {
+    let (switch, words) = match miss.cause.switch()? {
+        switch @ NodeSwitch::PersistentSession(_) => (switch, "\"Persistent session\" is off"),
+        switch @ NodeSwitch::Qos(_) => (switch, "\"QoS\" is 0"),
+        NodeSwitch::Retain(_) | NodeSwitch::Disk(_) => return None,
     };
     let is_publisher = |name: &NodeName| {
         let origin = snapshot.lab.journeys.origin(miss.example);
@@ -102,11 +133,6 @@ pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<S
         let is_involved = subscriber.is_program(&node.name)
             || (matches!(switch, NodeSwitch::Qos(_)) && is_publisher(&node.name));
         is_involved && NodeSwitch::all_of(node).contains(&switch)
-    });
-    Some(match owner {
-        Some(node) => {
-            format!("{text} {words} on {}.", names::part(&snapshot.system, node.name.as_str()))
-        }
-        None => text,
-    })
+    })?;
+    Some(format!("{words} on {}", names::part(&snapshot.system, owner.name.as_str())))
 }

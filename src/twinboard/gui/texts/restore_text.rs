@@ -19,7 +19,7 @@ use twinboard_execution::world::reading::recovery::{
 use twinboard_execution::world::snapshot::{BrokerView, HostView, NodeView};
 use twinboard_messaging::broker::status::FromDisk;
 use twinboard_messaging::program::sensor::{Kept, list};
-use twinboard_messaging::program::{ConnectionState, SensorName};
+use twinboard_messaging::program::{ConnectionState, SensorName, SensorState};
 use twinboard_messaging::text::{capitalized, counted, joined, visible};
 
 use super::names;
@@ -79,6 +79,40 @@ impl Restore {
             }
         }
     }
+}
+
+/// Two topics had different states of the same sensors at a start. Payloads have no time, so neither
+/// is called newer.
+pub(crate) struct Difference {
+    /// The topic from which the program has restored.
+    pub taken: String,
+    pub other: String,
+    pub sensors: String,
+}
+
+impl Difference {
+    /// The first difference among the sensors of one program.
+    pub(crate) fn among<'a>(sensors: impl Iterator<Item = &'a SensorState>) -> Option<Self> {
+        let differing = sensors.filter_map(|sensor| {
+            let message = sensor.message.as_ref()?;
+            Some(((&message.topic, message.differs_from.as_ref()?), &sensor.name))
+        });
+        let differing: Vec<_> = differing.collect();
+        let (topics, _) = differing.first()?;
+        let names = differing.iter().filter(|(other, _)| other == topics).map(|(_, name)| *name);
+        Some(Self { taken: visible(topics.0), other: visible(topics.1), sensors: list(names) })
+    }
+}
+
+/// A sentence for each program that had to choose between two topics.
+pub(crate) fn differences(system: &System, recovery: &Recovery) -> Vec<String> {
+    let sentences = system.programs().filter_map(|(_, name, _)| {
+        let tiles = recovery.tiles().filter(|tile| tile.program == *name && tile.topic().is_some());
+        let Difference { taken, other, sensors } = Difference::among(tiles.map(|it| &it.sensor))?;
+        let name = names::part(system, name.as_str());
+        Some(format!("{other} and {taken} differed for {sensors}. {name} took {taken}."))
+    });
+    sentences.collect()
 }
 
 /// The name of what has started.
@@ -175,6 +209,8 @@ pub(crate) fn sources<'a>(
             Source::Memory | Source::Changed | Source::Missing | Source::Untraced => continue,
         };
         let from = match tile.topic() {
+            // The copy of an own sensor on its own disk is no news.
+            Some(_) if tile.is_from_disk() && tile.bridges == 0 => from,
             Some(topic) if tile.is_own() && tile.sensor.topic.as_ref() != Some(topic) => {
                 format!("{from} (the copy on {})", visible(topic))
             }

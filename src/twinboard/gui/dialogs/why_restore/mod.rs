@@ -1,18 +1,19 @@
-//! Shows the dialog that explains why the sensors have their states back after a restart. Its
-//! [`picture`] has what has really happened. Its [`table`] has what would have been lost without
-//! each feature: that is simulated in copies, and leaves the running system alone.
+//! Shows the dialog that explains why the sensors have their states back after a restart. It begins
+//! with what was lost. Its [`picture`] has what has really happened. If nothing was lost, its [`table`]
+//! has what would have been lost without each feature: that is simulated in copies, and leaves the running system alone.
 
 mod picture;
 mod rows;
 mod table;
 
-use egui::{Key, Label, RichText, Ui, vec2};
+use egui::{Key, Label, Ui, vec2};
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::System;
 use twinboard_execution::run::restore_causes::commands_of_restart;
 use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::loss_text;
+use twinboard_execution::world::reading::lost_states::LostState;
 use twinboard_execution::world::reading::recovery::Recovery;
 use twinboard_messaging::text::{counted, joined};
 
@@ -35,6 +36,8 @@ pub(crate) struct WhyRestore {
     cards: Vec<rows::Card>,
     /// What no arrow shows, such as a disk from which no tile has its state.
     remark: Option<String>,
+    /// Where a program had to choose between two topics.
+    differences: Vec<String>,
     /// The states that are lost and the changes that were missed, with their causes.
     losses: Vec<String>,
     clock: Clock,
@@ -63,30 +66,35 @@ impl WhyRestore {
                 matches!(broker.engine, Engine::Native | Engine::Mosquitto) || broker.has_journal()
             });
         let start = recovery.as_ref().map(|recovery| &*recovery.starts.last);
-        let mut dialog = Self {
+        Self {
             title: recovery.as_ref().map_or(TITLE.to_owned(), |recovery| title(system, recovery)),
             table: if can_simulate { Some(Table::new(snapshot, start)) } else { None },
             recovery,
             cards: Vec::new(),
+            differences: Vec::new(),
             losses: Vec::new(),
             remark: Some("The trace no longer has the last start.".to_owned()),
             clock: Clock::new(snapshot),
-        };
-        dialog.follow(snapshot);
-        dialog
+        }
     }
 
-    /// Adds the states that have come back while the dialog is open.
-    pub(crate) fn follow(&mut self, snapshot: &Snapshot) {
+    /// Reads what has come back so far. `losses` and `account` lack the results that the user has closed.
+    pub(crate) fn follow(
+        &mut self,
+        snapshot: &Snapshot,
+        losses: Vec<&LostState>,
+        mut account: Account,
+    ) {
         let Some(recovery) = &mut self.recovery else { return };
         recovery.follow(snapshot);
         self.cards = rows::cards(&snapshot.system, recovery);
         self.remark = restore_text::remark(snapshot, recovery);
         let system = &snapshot.system;
-        self.losses = loss_text::sentences(snapshot, |part| names::part(system, part));
+        self.differences = restore_text::differences(system, recovery);
+        self.losses =
+            loss_text::sentences_about(snapshot, losses, |part| names::part(system, part));
         // An earlier miss has nothing to do with this start.
         let failure = commands_of_restart(snapshot, system, recovery.starts.last.number);
-        let mut account = Account::clone(&snapshot.lab.account);
         let first =
             failure.first().and_then(|entry| snapshot.lab.journeys.since(entry.number).next());
         for subscriber in &mut account.subscribers {
@@ -101,14 +109,15 @@ impl WhyRestore {
     pub(crate) fn show(&mut self, ui: &Ui) -> bool {
         let content = |ui: &mut Ui| {
             scroll_with_keys(ui);
+            for loss in &self.losses {
+                ui.add(Label::new(theme::bold(loss).color(theme::palette(ui).warn)).wrap());
+            }
             picture::show(ui, &self.cards, &self.clock);
-            if let Some(remark) = &self.remark {
+            for remark in self.differences.iter().chain(&self.remark) {
                 ui.add(Label::new(remark).wrap());
             }
-            for loss in &self.losses {
-                ui.add(Label::new(RichText::new(loss).color(theme::palette(ui).warn)).wrap());
-            }
-            if let Some(table) = &mut self.table {
+            // Beside a real loss, simulated ones would only confuse.
+            if let Some(table) = self.table.as_mut().filter(|_| self.losses.is_empty()) {
                 table.show(ui);
             }
         };

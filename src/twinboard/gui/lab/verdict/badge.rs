@@ -1,9 +1,8 @@
 //! Shows the [`Verdict`] as a badge in the header, and its evidence after a click.
 
 use egui::{Align2, Rect, Ui};
-use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::account::{Account, Outcome};
 use twinboard_execution::verdict::journey::{Hop, JourneyKey};
-use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::truth::Tile;
 
 use super::{Evidence, Verdict};
@@ -70,7 +69,7 @@ impl Lab {
         let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
         if badge.show_at(ui, ui.scope_id().with("verdict"), place).clicked() {
             self.show_evidence(ui, evidence.clone(), cx);
-            for detail in account_text::details(&cx.system, &cx.lab.account) {
+            for detail in account_text::details(&cx.system, &self.line.dismissed_account.rest(cx)) {
                 self.line.add_to_explanation(&detail);
             }
         }
@@ -81,7 +80,10 @@ impl Lab {
     fn show_evidence(&mut self, ui: &Ui, evidence: Evidence, cx: &ViewContext) {
         // The part or the tab may be in view already, so each click also gets an answer in the line.
         let title = format!("{}.", self.verdict.text);
-        self.line.explain(ui, "Messages so far:", counts_text(cx));
+        let account = self.line.dismissed_account.rest(cx);
+        let is_whole = account == *cx.lab.account;
+        let heading = if is_whole { "Messages so far:" } else { "Messages since the last result:" };
+        self.line.explain(ui, heading, counts_text(&account));
         let entry = match evidence {
             Evidence::Callout => return self.show_wrong_tile(ui, cx),
             Evidence::Node(name) => {
@@ -104,7 +106,6 @@ impl Lab {
                 entry.filter(|number| cx.entries.get(*number).is_some())
             }
             Evidence::Account => {
-                let account = self.line.dismissed_account.rest(cx);
                 let exceptions = account.exceptions(&Outcome::ALL);
                 exceptions.first().and_then(|(_, exception)| packet_of(cx, exception.example))
             }
@@ -129,8 +130,7 @@ fn packet_of(cx: &ViewContext, message: JourneyKey) -> Option<u64> {
     Some(cx.entries.get(number)?.number)
 }
 
-fn counts_text(snapshot: &Snapshot) -> String {
-    let account = &snapshot.lab.account;
+fn counts_text(account: &Account) -> String {
     let counts = account.counts_text(&Outcome::WARNINGS);
     let counts = counts.as_deref().unwrap_or("none missed or duplicated");
     let rest = account.uncounted_text().map(|text| format!("; {text}")).unwrap_or_default();

@@ -12,6 +12,7 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
 
 const UP_TO_DATE: &str = "The displays are up to date";
+use crate::gui::texts::account_text;
 
 impl Verdict {
     /// `account` has the warnings that the user has not dismissed. `has_tiles` says that there are
@@ -66,7 +67,8 @@ impl Verdict {
         let counts = account.counts_text(&Outcome::WARNINGS)?;
         let statement = match account.exceptions(&Outcome::WARNINGS)[..] {
             [(subscriber, exception)] => {
-                Some(names::unquoted(&snapshot.system, &subscriber.statement(exception)))
+                let statement = account_text::statement(&snapshot.system, subscriber, exception);
+                Some(names::unquoted(&snapshot.system, &statement))
             }
             _ => None,
         };

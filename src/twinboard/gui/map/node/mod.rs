@@ -306,12 +306,14 @@ impl NodeCard {
         if sources.is_dual_board {
             self.wire = Wire::of(program, sources.cut.contains(program.name.as_str()));
         }
-        let account = sources.cx.lab.account.of(|subscriber| subscriber.is_program(&program.name));
-        self.exceptions = account.warnings().each_count(&Outcome::WARNINGS);
+        let own = |account: &Account| account.of(|subscriber| subscriber.is_program(&program.name));
+        self.exceptions = own(sources.account).warnings().each_count(&Outcome::WARNINGS);
         if let count @ 1.. = sources.cx.unprocessed(&program.name) {
             self.exceptions.push((count, "never processed"));
         }
-        if let Some((texts, level)) = numbers_texts(sources.cx, program, &account) {
+        if let Some((texts, level)) =
+            numbers_texts(sources.cx, program, &own(&sources.cx.lab.account))
+        {
             if sources.abilities.can_publish && program.setup.can("publish") {
                 self.lines.push(Line::Publisher(texts, level));
             } else {

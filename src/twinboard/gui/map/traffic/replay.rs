@@ -242,7 +242,7 @@ impl Traffic {
             }
             let mut entries_before =
                 snapshot.trace.iter().rev().filter(|entry| entry.number <= first.number);
-            // The sensor's last state and text. A start or a change of power leaves both unknown.
+            // The sensor's last state and text. A start, a reset or a change of power leaves both unknown.
             let earlier = entries_before.find_map(|entry| match &entry.event {
                 Event::Program {
                     program,
@@ -254,6 +254,7 @@ impl Traffic {
                     Some((None, None))
                 }
                 Event::Power { board, .. } if *board == host.name => Some((None, None)),
+                Event::Fresh => Some((None, None)),
                 _ => None,
             });
             let (state, text) = earlier.unwrap_or_default();
@@ -307,6 +308,7 @@ fn retained_before(snapshot: &Snapshot, event: &PacketEvent) -> Option<Bytes> {
             }
             Event::Node { node, .. } if node.as_str() == place.0.as_str() => return None,
             Event::Power { board, .. } if board == place.0 => return None,
+            Event::Fresh => return None,
             _ => {}
         }
     }

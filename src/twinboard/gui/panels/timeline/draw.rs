@@ -146,6 +146,10 @@ impl<'a> Canvas<'a> {
                 }
             }
             SpanKind::Wrong => (Color32::TRANSPARENT, palette.text, Some(Stroke::new(2.0, WRONG))),
+            SpanKind::Queued(state) => {
+                let fill = palette.card.lerp_to_gamma(theme::state_colours(state).0, 0.35);
+                (fill, palette.text, Some(Stroke::new(2.0, palette.accent)))
+            }
             SpanKind::Runs => (palette.button, palette.text, None),
             SpanKind::Connected => {
                 (palette.card.lerp_to_gamma(palette.accent, 0.25), palette.text, None)

@@ -20,7 +20,7 @@ use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::text::counted;
 
 use super::condition::{changes, conditions};
-use super::special_lanes;
+use super::{absences, special_lanes};
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::{self, http::Listener};
 use crate::gui::style::text;
@@ -66,13 +66,15 @@ pub(super) enum SpanKind {
     State(Option<bool>, Option<f32>),
     /// It lies over the states of a tile that differs from its sensor.
     Wrong,
+    /// A state that waited in a queue while the tile's program was stopped.
+    Queued(Option<bool>),
     Runs,
     Connected,
     /// Connected to, or delivered by, the board with this index.
     Machine(usize),
     /// Numbers that never arrived, or requests that failed.
     Failed,
-    /// Numbers that came again, or requests without an answer.
+    /// Numbers that came again, requests without an answer, or a state that a tile has missed.
     Doubtful,
     /// Not connected, or with a fault that lets some packets pass.
     Impaired,
@@ -230,8 +232,12 @@ impl<'a> Source<'a> {
             Self::Truth(owner, sensor) => states(snapshot, owner, sensor, now),
             Self::Shown(program, sensor, tile) => {
                 let mut shown = states(snapshot, Owner::Program(program), sensor, now);
-                let truth = tile.map(|tile| states(snapshot, tile.owner, &tile.truth.name, now));
-                let wrong = truth.map(|truth| differences(&shown, &truth)).unwrap_or_default();
+                let mut wrong = Vec::new();
+                if let Some(tile) = tile {
+                    let truth = states(snapshot, tile.owner, &tile.truth.name, now);
+                    wrong = differences(&shown, &truth);
+                    shown = absences::fill(snapshot, tile, shown, &truth);
+                }
                 mark_silence(&mut shown, program, sensor);
                 [shown, wrong].concat()
             }

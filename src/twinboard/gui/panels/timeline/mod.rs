@@ -4,6 +4,7 @@
 //! time axis and the clicks. A click on a mark explains it. In simulated time, a click anywhere
 //! else takes the run to that moment.
 
+mod absences;
 mod condition;
 mod draw;
 mod explanation;

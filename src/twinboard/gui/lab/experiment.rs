@@ -1,0 +1,338 @@
+//! Leads through an *experiment*: the user turns a switch off, and then causes the failure in which
+//! that switch matters. This file finds the clicks for that, from the present state. Each change of
+//! a switch also ends the results of the experiment before it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_configuration::system::{Action, CableName, HostName, NodeName, System};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::recovery::last_start;
+use twinboard_execution::world::reading::truth::Tile;
+use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::program::{SensorName, SensorState};
+
+use super::Lab;
+use super::notice::Notice;
+use super::notice_line::Action as NoticeAction;
+use crate::gui::context::view::ViewContext;
+use crate::gui::dialogs::why_restore::WhyRestore;
+use crate::gui::map::Request;
+use crate::gui::texts::event_text::Level;
+use crate::gui::texts::names;
+use crate::gui::widgets::button::Button;
+use crate::gui::widgets::node_switch;
+
+#[derive(Debug, Default)]
+pub(super) struct Experiments {
+    /// The snapshot of the last frame.
+    before: Option<Arc<Snapshot>>,
+    /// That of the last switch that was turned off, while it is off.
+    pub current: Option<Experiment>,
+    /// The switches that the user has turned off so far.
+    pub tried: Vec<NodeSwitch>,
+}
+
+#[derive(Debug)]
+pub(super) struct Experiment {
+    node: NodeName,
+    switch: NodeSwitch,
+    began: Duration,
+    /// The node's own sensors at that time.
+    sensors: Vec<SensorState>,
+    /// The last entry of the trace when nothing but the failure and the start was left to do.
+    ready_at: Option<u64>,
+    /// Whether that start has come.
+    pub has_started: bool,
+}
+
+/// One thing that the user clicks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Step {
+    Node(NodeName, Action),
+    PowerOn(HostName),
+    PowerOffAndOn(HostName),
+    Cut(CableName),
+    Mend(CableName),
+    Sensor { program: NodeName, sensor: SensorName, is_twice: bool },
+}
+
+impl Lab {
+    /// Follows the switches and the present experiment. Call it in each frame.
+    pub(super) fn follow_experiment(&mut self, cx: &ViewContext) {
+        let before = self.experiments.before.replace(Arc::clone(cx.snapshot()));
+        if let Some(before) = before.filter(|it| !Arc::ptr_eq(&it.system, &cx.system)) {
+            let switched = switched(&before.system, &cx.system);
+            if !switched.is_empty() || has_other_rules(&before.system, &cx.system) {
+                self.line.known_losses.close_all(&before);
+                self.line.dismissed_account.dismiss(&before);
+                self.fates.close_delivered();
+                self.experiments.current = None;
+            }
+            if let [(node, switch)] = &switched[..]
+                && !switch.is_on()
+            {
+                self.experiments.tried.push(*switch);
+                self.experiments.current = Some(Experiment::new(cx, node, *switch));
+            }
+        }
+        if let Some(experiment) = &mut self.experiments.current {
+            experiment.follow(cx);
+        }
+    }
+}
+
+/// The switches that have another position in `new`.
+fn switched(old: &System, new: &System) -> Vec<(NodeName, NodeSwitch)> {
+    let mut all = Vec::new();
+    for node in new.hosts.iter().flat_map(|host| &host.nodes) {
+        let Some(before) = old.find(&node.name).map(NodeSwitch::all_of) else { continue };
+        let changed = NodeSwitch::all_of(node).into_iter().filter(|it| !before.contains(it));
+        all.extend(changed.map(|switch| (node.name.clone(), switch)));
+    }
+    all
+}
+
+/// Whether a bridge that both systems have has other rules in `new`.
+fn has_other_rules(old: &System, new: &System) -> bool {
+    let mut bridges = new.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+    bridges.any(|bridge| {
+        let mut before = old.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+        before.any(|it| it.name == bridge.name && !it.rules.iter().eq(bridge.rules.iter()))
+    })
+}
+
+impl Experiment {
+    fn new(cx: &ViewContext, node: &NodeName, switch: NodeSwitch) -> Self {
+        let sensors = cx.program(node).map(|(_, program)| program.state.own_sensors.clone());
+        Self {
+            node: node.clone(),
+            switch,
+            began: cx.now,
+            sensors: sensors.unwrap_or_default(),
+            ready_at: None,
+            has_started: false,
+        }
+    }
+
+    fn follow(&mut self, cx: &ViewContext) {
+        let start = last_start(cx).map(|start| start.number);
+        self.has_started |= self.ready_at.is_some() && start > self.ready_at;
+        if self.has_started {
+            return;
+        }
+        let is_preparation = |step: &Step| {
+            matches!(step, Step::Sensor { .. } | Step::Cut(_) | Step::Node(_, Action::Stop))
+        };
+        let is_ready = self.steps(cx).is_some_and(|steps| !steps.iter().any(is_preparation));
+        self.ready_at =
+            if is_ready { self.ready_at.or(Some(cx.entries.last_number())) } else { None };
+    }
+
+    /// The sentence with the clicks that are left; `None` if there are none, or none are known.
+    fn instruction(&self, cx: &ViewContext) -> Option<String> {
+        let steps = self.steps(cx)?;
+        let mut texts: Vec<_> = steps.iter().map(|step| step.text(cx)).collect();
+        let last = texts.pop()?;
+        Some(if texts.is_empty() {
+            format!("To see the effect, click {last}.")
+        } else {
+            format!("To see the effect, click {}, and then {last}.", texts.join(", "))
+        })
+    }
+
+    /// The notice with the clicks that are left.
+    pub(super) fn notice(&self, cx: &ViewContext) -> Option<Notice> {
+        let name = cx.name_of(self.node.as_str());
+        let label = node_switch::label(self.switch);
+        let title = match self.switch {
+            NodeSwitch::Qos(_) => format!("{name} uses {label}."),
+            _ => format!("\"{label}\" is off on {name}."),
+        };
+        let notice = Notice::new(Level::Normal, self.instruction(cx)?).titled(title);
+        Some(notice.closable("Close the steps", NoticeAction::CloseExperiment))
+    }
+
+    /// The button beside the result, which ends the experiment.
+    pub(super) fn switch_back(&self) -> (Button<'static>, NoticeAction) {
+        let (text, switch) = match self.switch {
+            NodeSwitch::Qos(_) => ("Back to QoS 2", NodeSwitch::Qos(QoS::ExactlyOnce)),
+            NodeSwitch::Retain(_) => ("Switch it on", NodeSwitch::Retain(true)),
+            NodeSwitch::PersistentSession(_) => {
+                ("Switch it on", NodeSwitch::PersistentSession(true))
+            }
+            NodeSwitch::Disk(_) => ("Switch it on", NodeSwitch::Disk(true)),
+        };
+        (Button::new(text), NoticeAction::Map(Request::SwitchNode(self.node.clone(), switch)))
+    }
+
+    fn steps(&self, cx: &ViewContext) -> Option<Vec<Step>> {
+        // Sensors of other kinds may change by themselves, and restore by other rules.
+        if !WhyRestore::fits(&cx.system) {
+            return None;
+        }
+        match self.switch {
+            // The old copy comes back over the bridge.
+            NodeSwitch::Disk(_) if self.has_started => {
+                Some(cut_cables(cx).map(Step::Mend).collect())
+            }
+            _ if self.has_started => None,
+            NodeSwitch::Retain(_) => self.restart(cx),
+            NodeSwitch::PersistentSession(_) | NodeSwitch::Qos(QoS::AtMostOnce) => self.absence(cx),
+            NodeSwitch::Disk(_) => self.power_failure(cx),
+            NodeSwitch::Qos(_) => None,
+        }
+    }
+
+    /// Without the retain flag, a restart loses a change.
+    fn restart(&self, cx: &ViewContext) -> Option<Vec<Step>> {
+        let (host, program) = cx.program(&self.node)?;
+        let mut steps = starts(cx, |board, node| {
+            *board == host.name && (node.as_str() == board.as_str() || *node == self.node)
+        });
+        if self.ready_at.is_some() && !program.run.is_alive() {
+            return Some(steps);
+        }
+        let mut pairs = program.state.own_sensors.iter().zip(&self.sensors);
+        let has_changed = pairs.any(|(now, before)| {
+            now.state.zip(before.state).is_some_and(|(now, before)| now != before)
+        });
+        if !has_changed || !program.run.is_alive() {
+            steps.push(click(program, false)?);
+        }
+        steps.push(Step::Node(self.node.clone(), Action::Restart));
+        Some(steps)
+    }
+
+    /// Without a queue, a stopped program misses all changes but the last.
+    fn absence(&self, cx: &ViewContext) -> Option<Vec<Step>> {
+        let is_qos = matches!(self.switch, NodeSwitch::Qos(_));
+        let of_owner = |tile: &&Tile<'_>| {
+            is_qos && tile.owner.program().is_some_and(|owner| owner.name == self.node)
+        };
+        let own = cx.tiles().iter().find(|tile| tile.viewer.name == self.node);
+        let viewer = own.or_else(|| cx.tiles().iter().find(of_owner))?.viewer;
+        let tiles = || cx.tiles().iter().filter(|tile| tile.viewer.name == viewer.name);
+        let (host, _) = cx.program(&viewer.name)?;
+        let mut steps = starts(cx, |_, node| *node != viewer.name);
+        steps.extend(cut_cables(cx).map(Step::Mend));
+        let mut changes = 0;
+        let mut lane = cx.lab.history.part(viewer.name.as_str()).iter();
+        let stop = lane.rfind(|change| change.command().is_some()).map(|change| change.at);
+        // A session keeps the old QoS until its program subscribes again.
+        let has_old_qos = is_qos && viewer.name == self.node && stop <= Some(self.began);
+        if viewer.run.is_alive() || !host.power {
+            steps.push(Step::Node(viewer.name.clone(), Action::Stop));
+        } else if has_old_qos {
+            steps.extend(
+                [Action::Start, Action::Stop].map(|it| Step::Node(viewer.name.clone(), it)),
+            );
+        } else {
+            let since = stop.unwrap_or_default().max(self.began);
+            let lanes = tiles().flat_map(|tile| tile.owner.lane(cx, &tile.truth.name));
+            changes = lanes.filter(|change| change.at > since).count();
+        }
+        if changes < 2 {
+            steps.push(click(tiles().find_map(|tile| tile.owner.program())?, changes == 0)?);
+        }
+        steps.push(Step::Node(viewer.name.clone(), Action::Start));
+        Some(steps)
+    }
+
+    /// Without a disk, a power failure loses a KO, unless another board has a copy.
+    fn power_failure(&self, cx: &ViewContext) -> Option<Vec<Step>> {
+        let (host, _) = cx.node(&self.node)?;
+        let (_, owner) = cx.programs().find(|(board, program)| {
+            board.name == host.name && !program.state.own_sensors.is_empty()
+        })?;
+        let place = owner.state.own_sensors.first()?.place;
+        let mut topics = owner.setup.sensor_topics.iter();
+        let has_copy = topics.any(|topic| topic.from.is_some() && topic.has(place));
+        let mut bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
+        let bridge = bridges.next().filter(|_| has_copy).map(|it| CableName::new(it.name.as_str()));
+        let mut steps = starts(cx, |board, _| *board == host.name || has_copy);
+        if self.ready_at.is_some() && !host.power {
+            steps.extend(bridge.map(Step::Mend));
+            return Some(steps);
+        }
+        let mut is_at_risk = owner.state.own_sensors.iter().any(|it| it.state == Some(false));
+        if let Some(bridge) = &bridge {
+            let is_cut = cut_cables(cx).any(|cable| cable == *bridge);
+            if !is_cut {
+                steps.push(Step::Cut(bridge.clone()));
+            }
+            let mut wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
+            is_at_risk = is_cut && wrong.any(|tile| tile.is_of(owner, &tile.truth.name));
+        }
+        if !is_at_risk || !owner.run.is_alive() {
+            steps.push(click(owner, false)?);
+        }
+        steps.push(Step::PowerOffAndOn(host.name.clone()));
+        steps.extend(bridge.map(Step::Mend));
+        Some(steps)
+    }
+}
+
+/// A click on an own sensor, if possible on one that then becomes KO.
+fn click(program: &ProgramView, is_twice: bool) -> Option<Step> {
+    let sensors = &program.state.own_sensors;
+    let sensor = sensors.iter().find(|it| it.state != Some(false)).or(sensors.first())?;
+    Some(Step::Sensor { program: program.name.clone(), sensor: sensor.name.clone(), is_twice })
+}
+
+/// The steps after which the needed nodes run.
+fn starts(snapshot: &Snapshot, is_needed: impl Fn(&HostName, &NodeName) -> bool) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for host in &snapshot.hosts {
+        let nodes = host.nodes.iter().filter(|node| !node.is_of_console());
+        for node in nodes.filter(|node| is_needed(&host.name, node.name())) {
+            let step = match node.run() {
+                _ if !host.power => Step::PowerOn(host.name.clone()),
+                RunState::Running => continue,
+                RunState::Frozen => Step::Node(node.name().clone(), Action::Thaw),
+                _ => Step::Node(node.name().clone(), Action::Start),
+            };
+            steps.push(step);
+        }
+    }
+    steps.dedup();
+    steps
+}
+
+fn cut_cables(snapshot: &Snapshot) -> impl Iterator<Item = CableName> {
+    let cut = snapshot.cables.iter().filter(|cable| cable.state != CableState::Whole);
+    cut.map(|cable| cable.name.clone())
+}
+
+impl Step {
+    /// What to click.
+    fn text(&self, cx: &ViewContext) -> String {
+        let board = |name: &HostName| names::board(&cx.system, name.as_str());
+        match self {
+            Self::Node(node, action) => {
+                let button = match action {
+                    Action::Stop => "Stop",
+                    Action::Restart => "Restart",
+                    Action::Thaw => "Thaw",
+                    _ => "Start",
+                };
+                format!("\"{button}\" on {}", cx.name_of(node.as_str()))
+            }
+            Self::PowerOn(name) => format!("the power button of {}", board(name)),
+            Self::PowerOffAndOn(name) => format!("the power button of {} twice", board(name)),
+            Self::Cut(_) => "\"Cut\" at the bridge".to_owned(),
+            Self::Mend(cable) if cx.bridge_of(cable).is_some() => {
+                "\"Mend\" at the bridge".to_owned()
+            }
+            Self::Mend(cable) => {
+                format!("\"Mend\" in the details of {}", cx.name_of(cable.as_str()))
+            }
+            Self::Sensor { program, sensor, is_twice } => {
+                let times = if *is_twice { " twice" } else { "" };
+                format!("{} of {}{times}", sensor.title(), cx.name_of(program.as_str()))
+            }
+        }
+    }
+}

@@ -1,0 +1,362 @@
+//! Tests the dual board as a student uses it who reads only the README or the status bar: the hints,
+//! the clicks after a switch is turned off, and the results.
+
+use egui_kittest::kittest::Queryable;
+use twinboard_configuration::conf::node_switch::NodeSwitch;
+use twinboard_execution::verdict::account::Outcome;
+
+use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
+use super::*;
+use crate::gui::texts::event_text::Level;
+
+const RETAIN: &str = "Retain of Card 2 monitor";
+const SESSION: &str = "Persistent session of Card 2 monitor";
+const DISK: &str = "Disk of Board 2's broker";
+const STOP: &str = "Stop Card 2 monitor on the map";
+const START: &str = "Start Card 2 monitor on the map";
+const SENSOR_1: &str = "Click sensor 1 of Card 1 monitor*";
+
+fn dual_board() -> TestApp {
+    let mut app = TestApp::playing("dual-board", DESKTOP);
+    app.frames(10);
+    app
+}
+
+#[track_caller]
+fn click(app: &mut TestApp, names: &[&str]) {
+    for name in names {
+        app.click(name);
+        app.frames(12);
+    }
+}
+
+/// Makes one click as the README or the status bar names it, such as `"Stop" on Card 2 monitor`.
+#[track_caller]
+fn click_named(app: &mut TestApp, words: &str) {
+    if let Some(once) = words.strip_suffix(" twice") {
+        click_named(app, once);
+        return click_named(app, once);
+    }
+    let name = if let Some(board) = words.strip_prefix("the power button of ") {
+        let off = format!("Power off {board}");
+        if app.find(&off).is_some() { off } else { format!("Power on {board}") }
+    } else if let Some(button) = words.strip_suffix(" at the bridge") {
+        format!("{} cable *", button.trim_matches('"'))
+    } else if let Some((button, part)) = words.split_once(" on ") {
+        format!("{} {part} on the map", button.trim_matches(['"', '*']))
+    } else {
+        format!("Click {words}*")
+    };
+    click(app, &[&name]);
+    // A bridge reconnects within five seconds.
+    if words.starts_with("\"Mend\"") || words.starts_with("the power") {
+        app.frames(60);
+    }
+}
+
+/// The clicks in a text such as `click a, b, and then c.`
+fn clicks_in(text: &str) -> Option<Vec<String>> {
+    let (_, rest) = text.split_once("click ")?;
+    let list = rest.split('.').next()?.replace("and then ", "");
+    Some(list.split(", ").map(str::to_owned).collect())
+}
+
+fn named_clicks(app: &TestApp) -> Option<Vec<String>> {
+    app.names().iter().find_map(|name| clicks_in(name.split_once("To see the effect, ")?.1))
+}
+
+/// The switches, and what the status bar says after the clicks that it has named.
+const EXPERIMENTS: [(&[&str], &str); 8] = [
+    (&[RETAIN], "(\"Retain\" was off)"),
+    (&["Retain of Card 1 monitor"], "(\"Retain\" was off)"),
+    (&[SESSION], "\"Persistent session\" is off on Card 2 monitor"),
+    (&["Persistent session of Global display"], "\"Persistent session\" is off on Global display"),
+    (&[DISK], "(\"Disk\" was off)"),
+    (&["Disk of Board 1's broker"], "(\"Disk\" was off)"),
+    (&["QoS 2 of Card 2 monitor", "QoS 0: *"], "\"QoS\" is 0 on Card 2 monitor"),
+    (&["QoS 2 of Card 1 monitor", "QoS 0: *"], "\"QoS\" is 0 on Card 1 monitor"),
+];
+
+fn check_named_clicks(before: &[&str]) {
+    for (switch, result) in EXPERIMENTS {
+        let mut app = dual_board();
+        click(&mut app, before);
+        click(&mut app, switch);
+        let what = format!("{before:?} {switch:?}");
+        let clicks = named_clicks(&app).unwrap_or_else(|| panic!("{what}: {:?}", app.names()));
+        for words in &clicks {
+            assert!(named_clicks(&app).is_some(), "{what}, before {words}: {:?}", app.names());
+            click_named(&mut app, words);
+        }
+        assert!(app.shows_part(result), "{what} {clicks:?}: {:?}", app.names());
+        assert_eq!(named_clicks(&app), None, "{what}");
+    }
+}
+
+#[test]
+fn the_named_clicks_show_the_effect_of_each_switch() {
+    check_named_clicks(&[]);
+}
+
+#[test]
+fn the_named_clicks_work_when_all_sensors_are_ko() {
+    let clicks: Vec<_> = (1..=6).map(|number| format!("Click sensor {number} of *")).collect();
+    check_named_clicks(&clicks.iter().map(String::as_str).collect::<Vec<_>>());
+}
+
+#[test]
+fn the_named_clicks_work_during_a_cut() {
+    check_named_clicks(&["Cut cable *"]);
+}
+
+#[test]
+fn the_named_clicks_work_while_a_monitor_is_stopped() {
+    check_named_clicks(&[STOP]);
+}
+
+#[test]
+fn the_named_clicks_work_while_a_board_has_no_power() {
+    check_named_clicks(&["Power off Board 2"]);
+}
+
+#[test]
+fn the_named_clicks_are_those_that_are_left() {
+    let mut app = dual_board();
+    click(&mut app, &[SESSION, STOP, SENSOR_1]);
+    let left = ["sensor 2 of Card 1 monitor", "\"Start\" on Card 2 monitor"];
+    assert_eq!(named_clicks(&app), Some(left.map(str::to_owned).to_vec()));
+    click(&mut app, &["Close the steps"]);
+    assert_eq!(named_clicks(&app), None);
+}
+
+/// The README's row for a switch: its name on the screen, its clicks, and the result.
+fn readme_row(label: &str) -> (String, Vec<String>, String) {
+    let readme = include_str!("../../../../README.md");
+    let row = readme.lines().find(|line| line.starts_with(&format!("| *{label}*"))).expect("a row");
+    let cells: Vec<_> = row.split('|').map(str::trim).collect();
+    let clicks = clicks_in(&format!("click {}.", cells[2])).expect("clicks");
+    (cells[1].replace('*', ""), clicks, cells[3].to_owned())
+}
+
+#[test]
+fn the_readmes_steps_make_the_difference_that_it_promises() {
+    for label in ["Retain", "Persistent session", "Disk"] {
+        let (switch, clicks, promise) = readme_row(label);
+        let [with, without] = [true, false].map(|is_on| {
+            let mut app = dual_board();
+            if !is_on {
+                click(&mut app, &[&switch]);
+            }
+            for words in &clicks {
+                click_named(&mut app, words);
+            }
+            app
+        });
+        assert_eq!((with.verdict_level(), without.verdict_level()), (Level::Good, Level::Warn));
+        let [mut with, mut without] = [with, without];
+        if promise == "Sensor 5 loses its KO." {
+            assert_eq!(tiles(&with.snapshot(), DISPLAY), "OOOOKO", "{label}");
+            assert_eq!(tiles(&without.snapshot(), DISPLAY), "OOOOOO", "{label}");
+            without.expect(&["Sensor 5 has lost its KO."]);
+        } else {
+            assert_eq!(promise, "The monitor misses the KO between the two clicks.");
+            let line = |app: &mut TestApp| TestApp::window(&app.snapshot(), CARD2, DESKTOP);
+            line(&mut with).expect(&["Queued: sensor 1 KO, then OK."]);
+            assert!(!line(&mut without).shows_part("Queued"));
+            without.expect(&["Card 2 monitor missed 1 message. It said \"sensor 1 KO\"."]);
+        }
+    }
+}
+
+#[test]
+fn a_monitor_names_the_queued_changes_in_their_order() {
+    for (clicks, changes) in [
+        (&[2][..], "sensor 2 KO."),
+        (&[3], "sensor 3 OK."),
+        (&[2, 1, 2], "sensor 2 KO, sensor 1 KO, sensor 2 OK."),
+        (&[1; 9], "9 changes."),
+    ] {
+        let mut lab = SimLab::builtin("dual-board");
+        lab.click(CARD1, 3).act(CARD2, Action::Stop);
+        for sensor in clicks {
+            lab.click(CARD1, *sensor);
+        }
+        let window = TestApp::window(&lab.act(CARD2, Action::Start).snapshot(), CARD2, DESKTOP);
+        window.expect(&[&format!("Queued: {changes} Restored from the retained sensors/all.")]);
+    }
+}
+
+#[test]
+fn the_timeline_has_the_queued_changes_or_the_missed_one() {
+    let lane = "Timeline of Sensor 1 on Card 2 monitor: OK, after the";
+    for (switch, text) in [(&[][..], "queued KO and OK"), (&[SESSION], "missed KO")] {
+        let mut app = dual_board();
+        click(&mut app, switch);
+        click(&mut app, &[STOP, SENSOR_1, SENSOR_1, START, "Timeline"]);
+        assert!(app.shows(&format!("{lane} {text}")), "{:?}", app.names());
+        assert!(app.shows("Timeline of Sensor 1 on Global display: OK"));
+    }
+}
+
+#[test]
+fn a_change_that_waits_for_a_cut_bridge_is_not_marked_as_missed() {
+    let mut app = dual_board();
+    click(&mut app, &[SESSION, STOP, SENSOR_1, SENSOR_1, START, SESSION]);
+    click(&mut app, &["Cut cable *", STOP, SENSOR_1, SENSOR_1, START, "Timeline"]);
+    assert!(app.shows("Timeline of Sensor 1 on Card 2 monitor: OK"), "{:?}", app.names());
+}
+
+/// Whether the screen tells of a loss, a miss or a duplicate, apart from the timeline.
+fn has_result(app: &TestApp) -> bool {
+    let texts = app.names().into_iter().filter(|name| !name.starts_with("Timeline of"));
+    let mut texts = texts.chain(app.painted().into_iter().map(str::to_owned));
+    texts.any(|text| {
+        ["has lost", "message missed", "missed 1"].iter().any(|part| text.contains(part))
+    })
+}
+
+#[test]
+fn a_switch_or_a_closed_result_starts_the_counts_anew() {
+    for end in ["Switch it on", "Close what came back", RETAIN] {
+        let mut app = dual_board();
+        click(&mut app, &[SESSION, STOP, SENSOR_1, SENSOR_1, START]);
+        app.expect(&["Select Card 2 monitor: Connected, 1 message missed"]);
+        click(&mut app, &[end]);
+        assert_eq!(app.shows_part("delivered to"), end == "Close what came back", "{end}");
+        assert!(
+            !has_result(&app) && app.verdict_level() == Level::Good,
+            "{end}: {:?}",
+            app.names()
+        );
+        let whole = app.snapshot().lab.account.counts_text(&Outcome::WARNINGS);
+        assert_eq!(whole.as_deref(), Some("1 message missed"));
+    }
+}
+
+#[test]
+fn another_qos_of_a_rule_starts_the_counts_anew() {
+    let mut app = dual_board();
+    click(&mut app, &[SESSION, STOP, SENSOR_1, SENSOR_1, START]);
+    let names = app.names();
+    let qos_1 =
+        names.iter().find(|name| name.starts_with("QoS 1") && name.contains("sensors/card1"));
+    click(&mut app, &[qos_1.unwrap_or_else(|| panic!("{names:?}"))]);
+    assert!(!has_result(&app), "{:?}", app.names());
+}
+
+#[test]
+fn a_student_who_follows_the_status_bar_makes_all_experiments() {
+    let mut app = dual_board();
+    let steps: [(&str, &[&str]); 8] = [
+        ("Click a sensor of Card 1 monitor", &[SENSOR_1]),
+        ("Click \"Stop\" on Card 2 monitor, click a sensor of Card 1 monitor", &[STOP]),
+        ("Click a sensor of Card 1 monitor, and then click \"Start\"", &[SENSOR_1]),
+        ("Now click \"Start\" on Card 2 monitor.", &[START]),
+        ("Click \"Cut\" at a bridge", &["Cut cable *", SENSOR_1]),
+        ("and then click \"Mend\"", &["Mend cable *"]),
+        ("Click \"Slow motion\" at the bridge", &["Slow motion*"]),
+        ("Slow motion", &["Slow motion*"]),
+    ];
+    for (hint, clicks) in steps {
+        app.frames(60);
+        app.expect(&[hint]);
+        click(&mut app, clicks);
+    }
+    for (label, switch) in [("Retain", RETAIN), ("Persistent session", SESSION), ("Disk", DISK)] {
+        app.frames(120);
+        app.expect(&[&format!("To see what \"{label}\" saves, switch it off")]);
+        assert!(!has_result(&app) && app.verdict_level() == Level::Good, "{:?}", app.names());
+        click(&mut app, &[switch]);
+        for words in named_clicks(&app).expect("clicks") {
+            click_named(&mut app, &words);
+        }
+        assert!(has_result(&app), "{label}: {:?}", app.names());
+        click(&mut app, &["Switch it on"]);
+    }
+    let system = app.snapshot().system;
+    let nodes = system.hosts.iter().flat_map(|host| &host.nodes);
+    assert!(nodes.flat_map(NodeSwitch::all_of).all(NodeSwitch::is_on));
+    app.frames(120);
+    assert!(app.find("Close the hints").is_none() && !has_result(&app));
+}
+
+#[test]
+fn why_begins_with_the_real_loss_and_names_no_other() {
+    let mut app = dual_board();
+    click(&mut app, &[RETAIN, "Click sensor 5 of *", "Restart Card 2 monitor on the map", "Why?"]);
+    let top = |text| {
+        let all = app.harness.get_all_by_label_contains(text);
+        all.map(|node| node.rect().top()).fold(f32::MAX, f32::min)
+    };
+    assert!(top("Sensor 5 has lost its KO. Card 2 monitor published") < top("Source: "));
+    assert!(!app.shows_part("Without ") && !app.shows_part("simulated"));
+}
+
+#[test]
+fn nothing_of_the_earlier_run_stays_after_a_reset() {
+    let mut app = dual_board();
+    click(&mut app, &[SENSOR_1, RETAIN, "Restart Card 2 monitor on the map"]);
+    app.choose("Reset*");
+    app.frames(20);
+    click(&mut app, &["Close the confirmation"]);
+    click(&mut app, &["Cut cable *"]);
+    app.frames(60);
+    assert!(!app.shows_part("\"Retain\"") && app.find("Delete that message").is_none());
+}
+
+#[test]
+fn a_replay_after_a_fresh_start_has_no_state_of_the_earlier_run() {
+    let mut lab = SimLab::builtin("dual-board");
+    lab.click(CARD1, 1).click(CARD2, 4).execute(Command::FreshStart);
+    let mut app = TestApp::new(&lab.snapshot());
+    app.click("Replay slowly");
+    assert!(!app.shows_part("KO"), "{:?}", app.names());
+}
+
+#[test]
+fn the_lab_says_that_a_monitor_has_replaced_a_published_state() {
+    let all_ok = r#"{"sensor_1": true, "sensor_2": true, "sensor_3": true}"#;
+    let failed = all_ok.replacen("true", "false", 1);
+    let of_card_2 =
+        failed.replace('}', r#", "sensor_4": true, "sensor_5": true, "sensor_6": true}"#);
+    for (flags, payload, is_stopped, replacer) in [
+        ("-p 1883 -r -t sensors/card1", &*failed, false, Some("Card 1 monitor")),
+        ("-p 1883 -t sensors/card1", &failed, false, Some("Card 1 monitor")),
+        ("-p 1884 -r -t sensors/all", &of_card_2, false, Some("Card 2 monitor")),
+        ("-p 1883 -r -t sensors/card1", all_ok, false, None),
+        ("-p 1883 -r -t sensors/card1", &failed, true, None),
+    ] {
+        let mut lab = SimLab::builtin("dual-board");
+        if is_stopped {
+            lab.act(CARD1, Action::Stop);
+        }
+        lab.console(&format!("mosquitto_pub -q 2 {flags} -m '{payload}'"));
+        let names = TestApp::new(&lab.snapshot()).names();
+        let told =
+            names.iter().find_map(|it| Some(it.split_once(" has replaced another client's")?.0));
+        assert_eq!(told, replacer, "{flags} {payload}");
+    }
+}
+
+#[test]
+fn card_1_restores_from_sensors_all_unless_its_own_topic_differs() {
+    let mut lab = SimLab::builtin("dual-board");
+    let check = |lab: &mut SimLab, states: &str, line: &str, why: &[&str]| {
+        let snapshot = lab.act(CARD1, Action::Restart).snapshot();
+        assert_eq!(tiles(&snapshot, CARD1), states);
+        TestApp::window(&snapshot, CARD1, DESKTOP).expect(&[line]);
+        let mut app = TestApp::sized(&snapshot, LAPTOP);
+        app.click_all(&["Menu", "What restores the state?"]);
+        app.expect(why);
+    };
+    let source = "Source: Board 1's broker, retained message, sensors/all.";
+    check(lab.click(CARD1, 2), "OKO", "Restored from the retained sensors/all.", &[source]);
+    check(
+        lab.cut("bridge_to_broker1").click(CARD1, 1),
+        "KKO",
+        "sensors/all and sensors/card1 differ for sensor 1. It took sensors/card1.",
+        &[
+            "sensors/all and sensors/card1 differed for sensor 1. Card 1 monitor took sensors/card1.",
+        ],
+    );
+}
