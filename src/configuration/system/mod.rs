@@ -511,6 +511,13 @@ impl System {
 }
 
 impl Broker {
+    /// Whether it is mosquitto, or Twinboard's broker that behaves like it, as in a simulation.
+    #[doc(hidden)]
+    pub fn acts_as_mosquitto(&self) -> bool {
+        self.engine == Engine::Mosquitto
+            || self.engine == Engine::Native && self.settings.limits.like_mosquitto
+    }
+
     /// Whether it keeps its state in the data folder.
     #[doc(hidden)]
     pub fn uses_disk(&self) -> bool {

@@ -17,7 +17,6 @@ use twinboard_configuration::system::{Broker, CableName, HostName, NodeName, Sys
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::inventory::PayloadDigest;
-use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId};
 
 use super::Endpoint;
@@ -295,9 +294,7 @@ impl SystemFacts {
         if broker.engine == Engine::Mosquitto && settings.limits.max_queued_messages > 0 {
             self.queue_limits.insert(board.clone(), settings.limits.max_queued_messages as u64);
         }
-        if broker.engine == Engine::Mosquitto
-            || broker.engine == Engine::Native && settings.limits.has(Difference::OldSubscriptions)
-        {
+        if broker.acts_as_mosquitto() {
             self.with_old_subscriptions.insert(board.clone());
         }
         if settings.limits.queue_qos0_messages {

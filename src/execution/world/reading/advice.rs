@@ -8,7 +8,6 @@ use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::advice::inflight::{self, Limit, NO_LIMIT};
 use twinboard_configuration::conf::mosquitto::rule_line;
 use twinboard_configuration::system::{Broker, CableName, HostName, System};
-use twinboard_messaging::broker::settings::differences::Difference;
 use twinboard_messaging::mqtt::{Direction, Filter, QoS, Topic};
 
 use super::crossing::Crossing;
@@ -76,7 +75,7 @@ fn brokers_to_lift(system: &System, crossing: &Crossing<'_>) -> Option<BTreeSet<
     let brokers: Vec<_> = system.brokers().map(|(_, host, broker)| (host, broker)).collect();
     let index = |name: &str| brokers.iter().position(|(host, _)| host.name.as_str() == name);
     let local = if crossing.direction == Direction::Out { crossing.from } else { crossing.to };
-    if !is_mosquitto(brokers[index(local.as_str())?].1) {
+    if !brokers[index(local.as_str())?].1.acts_as_mosquitto() {
         return Some(BTreeSet::new());
     }
     let mut flows = Vec::new();
@@ -94,18 +93,13 @@ fn brokers_to_lift(system: &System, crossing: &Crossing<'_>) -> Option<BTreeSet<
     inflight::brokers_to_lift(vec![index(crossing.to.as_str())], &flows, limit, usize::MAX)
 }
 
-/// Whether a broker is mosquitto, or imitates it.
-pub(crate) fn is_mosquitto(broker: &Broker) -> bool {
-    broker.engine == Engine::Mosquitto || broker.settings.limits.has(Difference::OldSubscriptions)
-}
-
 /// Whether this hop is a retained message that has crossed a bridge of mosquitto.
 pub(crate) fn is_resent_by_mosquitto(snapshot: &Snapshot, hop: &Hop) -> bool {
     hop.is_retained && hop.to.cable().is_some_and(|cable| is_bridge_of_mosquitto(snapshot, cable))
 }
 
 pub(super) fn is_bridge_of_mosquitto(snapshot: &Snapshot, cable: &str) -> bool {
-    let brokers = snapshot.system.brokers().filter(|(.., broker)| is_mosquitto(broker));
+    let brokers = snapshot.system.brokers().filter(|(.., broker)| broker.acts_as_mosquitto());
     let mut bridges = brokers.flat_map(|(.., broker)| &broker.bridges);
     bridges.any(|bridge| bridge.name.as_str() == cable)
 }
@@ -130,7 +124,8 @@ fn in_mosquitto(
     let has_rule = crossing.forward(&visit.topic).is_some();
     // The other differences come from subscriptions that mosquitto's bridge has without a rule in
     // force. So they concern only incoming messages of an ordinary bridge of another broker.
-    if has_rule || bridge.peer || crossing.direction != Direction::In || is_mosquitto(broker) {
+    if has_rule || bridge.peer || crossing.direction != Direction::In || broker.acts_as_mosquitto()
+    {
         return None;
     }
     let old = &snapshot.lab.history.old_subscriptions;
