@@ -66,6 +66,14 @@ pub struct Link<'a> {
     pub remote_node: Option<usize>,
 }
 
+/// A remote broker ends a bridge's connection for a message above its `max_qos`.
+pub(super) struct QosRefusal {
+    pub max_qos: QoS,
+    /// With MQTT 5, the remote broker announces its maximum, but mosquitto does not lower what it has
+    /// queued before the first CONNACK. [mosquitto 2.0.0 to 2.1.2, `src/database.c`]
+    pub is_only_of_early_messages: bool,
+}
+
 impl System {
     /// The names of the user's own programs, which are not executed.
     #[doc(hidden)]
@@ -266,14 +274,20 @@ impl System {
         found
     }
 
-    /// Whether a message that goes out with this QoS can end the bridge's connection. With MQTT 5, the
-    /// remote broker announces its maximum, but mosquitto does not lower what it has queued before the
-    /// first CONNACK. [mosquitto 2.0.0 to 2.1.2, `src/database.c`]
-    pub(super) fn refuses_qos(&self, link: &Link<'_>, qos: QoS) -> bool {
+    /// Which messages that go out with this QoS end the bridge's connection; none if all pass.
+    pub(super) fn qos_refusal(&self, link: &Link<'_>, qos: QoS) -> Option<QosRefusal> {
+        let max_qos = self.remote_limits(link)?.max_qos;
+        let is_announced = link.settings.level == ProtocolLevel::V5;
         let sends_old_queue =
             link.conf.settings.limits.like_mosquitto && link.has_persistent_session(Direction::Out);
-        (link.settings.level != ProtocolLevel::V5 || sends_old_queue)
-            && self.remote_limits(link).is_some_and(|limits| limits.max_qos < qos)
+        if qos <= max_qos || is_announced && !sends_old_queue {
+            return None;
+        }
+        Some(QosRefusal { max_qos, is_only_of_early_messages: is_announced })
+    }
+
+    pub(super) fn refuses_qos(&self, link: &Link<'_>, qos: QoS) -> bool {
+        self.qos_refusal(link, qos).is_some()
     }
 
     /// Whether the retain flag of a message in this direction ends the bridge's connection.

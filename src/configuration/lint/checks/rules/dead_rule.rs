@@ -3,8 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use twinboard_messaging::mqtt::packet::ProtocolLevel;
-use twinboard_messaging::mqtt::{Direction, QoS};
+use twinboard_messaging::mqtt::Direction;
 
 use crate::lint::fix::Change;
 use crate::lint::routing::{Hop, Walks};
@@ -47,7 +46,7 @@ fn find(system: &System, found: &mut Findings) {
             continue;
         }
         let filter = link.settings.rules[hop.rule].remote_filter();
-        let max_qos = system.remote_limits(link).map_or(QoS::ExactlyOnce, |limits| limits.max_qos);
+        let qos_refusal = if is_out { system.qos_refusal(link, hop.qos) } else { None };
         let (why, fix) = if is_out && filter.levels().next() == Some("$SYS") {
             (
                 format!("only the broker itself may publish on `{filter}`"),
@@ -64,7 +63,11 @@ fn find(system: &System, found: &mut Findings) {
                 format!(
                     "at the remote broker, let {who} {} `{filter}`{}",
                     if is_out { "write" } else { "read" },
-                    if hop.qos > max_qos { format!(" with {}", hop.qos) } else { String::new() }
+                    if qos_refusal.is_some() {
+                        format!(" with {}", hop.qos)
+                    } else {
+                        String::new()
+                    }
                 ),
             )
         };
@@ -73,8 +76,8 @@ fn find(system: &System, found: &mut Findings) {
             if is_out { "sends" } else { "asks for" }
         );
         found.add(Severity::Warning, link.rule_at(hop.rule), what, fix);
-        if hop.qos > max_qos {
-            found.propose([Change::qos(link, hop.rule, max_qos)]);
+        if let Some(refusal) = qos_refusal {
+            found.propose([Change::qos(link, hop.rule, refusal.max_qos)]);
         }
     }
 }
@@ -82,21 +85,19 @@ fn find(system: &System, found: &mut Findings) {
 /// Reports the rules above `max_qos` of a bridge with MQTT 5. The test messages do not show those,
 /// because they are published after the bridge has connected.
 fn report_early_messages(system: &System, link: &Link<'_>, found: &mut Findings) {
-    let Some(limits) = system.remote_limits(link) else { return };
-    if link.settings.level != ProtocolLevel::V5 {
-        return;
-    }
     for (index, rule) in link.settings.rules.subscribing(Direction::Out) {
-        if system.refuses_qos(link, rule.qos()) {
+        if let Some(refusal) = system.qos_refusal(link, rule.qos())
+            && refusal.is_only_of_early_messages
+        {
             let what = format!(
                 "the remote broker refuses {} (`max_qos`), so such a message blocks bridge {} if it \
                  is queued before the first connection",
                 rule.qos(),
                 link.settings.name
             );
-            let fix = format!("give the rule {}", limits.max_qos);
+            let fix = format!("give the rule {}", refusal.max_qos);
             found.add(Severity::Warning, link.rule_at(index), what, fix);
-            found.propose([Change::qos(link, index, limits.max_qos)]);
+            found.propose([Change::qos(link, index, refusal.max_qos)]);
         }
     }
 }
