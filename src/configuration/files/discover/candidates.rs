@@ -206,7 +206,8 @@ fn is_acl(lines: &[Line<'_>]) -> bool {
 }
 
 /// Whether most lines are options of mosquitto, or one is typical of it. In a very short file,
-/// misspelled options count, too. Those and [`COMMON_OPTIONS`] are enough only in a likely place.
+/// misspelled options count, too. Those and [`COMMON_OPTIONS`] are enough only if the path
+/// names a broker, or in the top folder without the port of another protocol.
 fn has_mosquitto_options(path: &str, lines: &[Line<'_>]) -> bool {
     let option_lines = lines.iter().filter(|line| {
         // Each option of mosquitto has a value.
@@ -223,8 +224,18 @@ fn has_mosquitto_options(path: &str, lines: &[Line<'_>]) -> bool {
         return true;
     }
     let is_telling = |name: &&str| options::find(name).is_some() && !COMMON_OPTIONS.contains(name);
-    let is_likely_place = !path.contains('/') || has_word(path, &BROKER_WORDS);
-    2 * names.len() > lines.len() && (is_likely_place || names.iter().any(is_telling))
+    let is_likely = has_word(path, &BROKER_WORDS)
+        || !path.contains('/') && !lines.iter().any(has_port_of_other_protocol);
+    2 * names.len() > lines.len() && (is_likely || names.iter().any(is_telling))
+}
+
+/// Whether a line such as `port 6379` or `Listen 80` has a port that is unusual for MQTT. The usual
+/// ones are 1883 and 8883, their neighbours such as 1884 and 11883, and 9001 for WebSocket.
+fn has_port_of_other_protocol(line: &Line<'_>) -> bool {
+    let option = line.name().to_lowercase();
+    let is_usual = |port: u32| matches!(port % 10_000, 1883..1900 | 8883..8888 | 9001);
+    (option.ends_with("port") || option == "listen")
+        && !line.words().next().is_some_and(|word| word.parse().is_ok_and(is_usual))
 }
 
 /// Whether a line has the placeholder of a template. One in a secret does not count.
