@@ -359,12 +359,13 @@ pub(super) fn gaps_of_bridge(system: &System, link: &Link<'_>) -> Vec<Gap> {
         let fact = format!("the bridge is simulated only with `{}`", remote.name);
         gaps.push(Gap::at(link.at(link.lines.line_or_start("address")), fact));
     }
-    for (flow, line) in system.stalling_flows(link) {
-        let image = flow.sender.and_then(|node| system.nodes[node].conf.image());
-        if image.is_some_and(|image| STALLED_BRIDGE.is_in(image)) {
-            let fact = "the table does not show the QoS 2 messages that this version loses";
-            gaps.push(Gap::at(link.at(line), fact));
-        }
+    let stalled = system
+        .stalling_flows(link)
+        .into_iter()
+        .filter(|(flow, _)| flow.sender.is_some_and(|node| system.has_bug(node, &STALLED_BRIDGE)));
+    for line in stalled.map(|(_, line)| line).chain(system.rule_with_single_handshake(link)) {
+        let fact = "the table does not show the QoS 2 messages that this version loses";
+        gaps.push(Gap::at(link.at(line), fact));
     }
     gaps
 }

@@ -285,7 +285,9 @@ impl<'a> Losses<'a> {
         };
         let remedy = advised.instead_of(&fix, &self.previews.links).unwrap_or_else(|| {
             let proof = prove(&fix);
-            let other_way = if fix.lowers_qos() {
+            let cannot_keep_qos_2 = matches!(row.subject, Subject::Bridge { link, .. }
+                if self.system.rule_with_single_handshake(&self.previews.links[link]).is_some());
+            let other_way = if fix.lowers_qos() && !cannot_keep_qos_2 {
                 "; `--explain burst` has the lines that keep QoS 2"
             } else {
                 ""

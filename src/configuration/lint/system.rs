@@ -10,6 +10,7 @@ use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::mqtt::{BridgeRule, Direction, Filter, QoS, Topic};
 
 use super::fix::proposals::lacks_expiry;
+use crate::conf::advice::bugs::{Bug, SINGLE_HANDSHAKE};
 use crate::conf::advice::inflight::{self, Flow, Limit};
 use crate::conf::mosquitto::Config;
 use crate::conf::mosquitto::line_numbers::{BridgeLineNumbers, RuleLine};
@@ -201,7 +202,23 @@ impl System {
         of_bridge(&link.conf.settings, link.settings, remote)
     }
 
+    /// Whether the image of a broker shows that it has this bug.
+    pub(super) fn has_bug<C>(&self, node: usize, bug: &Bug<C>) -> bool {
+        self.nodes[node].conf.image().is_some_and(|image| bug.is_in(image))
+    }
+
+    /// The line of a bridge's rule with QoS 2 whose receiver has [`SINGLE_HANDSHAKE`].
+    pub(super) fn rule_with_single_handshake(&self, link: &Link<'_>) -> Option<usize> {
+        let flow = link
+            .flows()
+            .find(|flow| flow.receiver.is_some_and(|node| self.has_bug(node, &SINGLE_HANDSHAKE)))?;
+        link.line_with_qos_2(flow.direction)
+    }
+
     pub(super) fn inflight_limit(&self, node: usize) -> Limit {
+        if self.has_bug(node, &SINGLE_HANDSHAKE) {
+            return Limit::Fixed;
+        }
         let Config { settings, origins, .. } = &self.nodes[node].conf;
         Limit::of(settings, origins.deployment.other_broker.is_none() && settings.service.is_none())
     }
@@ -212,12 +229,7 @@ impl System {
         let limited = link.flows().filter(|flow| {
             flow.receiver.is_none_or(|node| self.inflight_limit(node) != Limit::Lifted)
         });
-        let with_lines = limited.filter_map(|flow| {
-            let (_, rule) =
-                link.rules_for(flow.direction).find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
-            Some((flow, rule.line))
-        });
-        with_lines.collect()
+        limited.filter_map(|flow| Some((flow, link.line_with_qos_2(flow.direction)?))).collect()
     }
 
     /// Whether a program or a further bridge at this broker reads the state of a bridge. Somebody does
@@ -377,6 +389,13 @@ impl<'a> Link<'a> {
     pub(super) fn flows(&self) -> impl Iterator<Item = Flow> + use<'a> {
         self.at_each_address()
             .flat_map(|link| inflight::flows(link.settings, link.local_node, link.remote_node))
+    }
+
+    /// The line of the first rule that forwards QoS 2 in this direction.
+    fn line_with_qos_2(&self, direction: Direction) -> Option<usize> {
+        let (_, rule) =
+            self.rules_for(direction).find(|(rule, _)| rule.qos() == QoS::ExactlyOnce)?;
+        Some(rule.line)
     }
 
     /// Its addresses, without the number that `address HOST PORT` has as a second host.

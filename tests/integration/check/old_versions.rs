@@ -76,3 +76,36 @@ fn a_persistent_session_is_no_fix_for_the_version_that_expires_it() {
         assert_says(&of_image("2.0.16", &bridge), &[], &["[old-mosquitto]"]);
     }
 }
+
+/// Of 100 queued messages, 2.0.16 as the receiver gets 5 with each of these lines, and all with QoS 1.
+#[test]
+fn no_line_is_advised_for_the_version_that_ignores_its_inflight_limit() {
+    const BUG: &str = "mosquitto 2.0.16 drops";
+    const CURES: [&str; 3] =
+        ["add `max_inflight_messages 0`", "add `notifications_local_only true`", "that keep QoS 2"];
+    let of_tags = |edge: &str, hub: &str, rule: &str, of_hub: &str| {
+        let service = |name: &str, tag: &str| {
+            format!(
+                "  {name}:\n    image: eclipse-mosquitto:{tag}\n    \
+                 volumes: [./{name}.conf:/mosquitto/config/mosquitto.conf]\n"
+            )
+        };
+        let compose = format!("services:\n{}{}", service("edge", edge), service("hub", hub));
+        let edge = format!("{OPEN}connection up\naddress hub\n{rule}\n");
+        let hub = format!("{OPEN}{of_hub}\n");
+        let files = [("compose.yml", &*compose), ("edge.conf", &edge), ("hub.conf", &hub)];
+        answer(&files, &["check"]) + &answer(&files, &["check", "--losses"])
+    };
+    for (edge, hub, rule, of_hub) in [
+        ("2.0.22", "2.0.16", "topic t out 2", ""),
+        ("2.0.22", "2.0.16", "topic t out 2", "max_inflight_messages 0"),
+        ("2.0.11", "2.0.16", "topic t out 2", ""),
+        ("2.0.16", "2.0.22", "topic t in 2", ""),
+    ] {
+        assert_says(&of_tags(edge, hub, rule, of_hub), &[BUG, "the table does not show"], &CURES);
+    }
+    for (edge, hub) in [("2.0.22", "2.0.17"), ("2.0.16", "2.0.22")] {
+        assert_says(&of_tags(edge, hub, "topic t out 2", ""), &CURES[..1], &[BUG]);
+    }
+    assert_says(&of_tags("2.0.22", "2.0.16", "topic t out 1", ""), &[], &[BUG]);
+}

@@ -59,6 +59,14 @@ pub(crate) const EXPIRED_BRIDGE: Bug = Bug {
     cure: (),
 };
 
+/// The receiving broker has it: its limit is 1, whatever `max_inflight_messages` is. [`src/context.c` of
+/// 2.0.16; change log of 2.0.17]
+pub(crate) const SINGLE_HANDSHAKE: Bug = Bug {
+    patches: Some(16..=16),
+    effect: "drops a message of QoS 2 that arrives during the handshake of another one",
+    cure: (),
+};
+
 /// A broker with `per_listener_settings true` has it. [`lib/net_mosq.c` of 2.0.12; change log of 2.0.23]
 pub(crate) const NO_OFFLINE_QUEUES: Bug = Bug {
     patches: Some(12..=22),

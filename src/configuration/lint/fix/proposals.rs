@@ -115,10 +115,10 @@ pub(in crate::lint) fn keeping_qos_2(
         links,
         link.flows().map(|flow| flow.receiver).collect(),
     ));
-    let has_other_bug = link.conf.image().is_some_and(|image| STALLED_BRIDGE.is_in(image));
     if inflight::has_qos_2(link.settings, Direction::Out)
         && bugs::has_wide_window(link.settings)
-        && !has_other_bug
+        && !system.has_bug(link.local_node, &STALLED_BRIDGE)
+        && system.rule_with_single_handshake(link).is_none()
         && !system.reads_state(link.remote_node, link)
     {
         all.push(vec![Change::Bridge(link.number, BridgeOption::LocalState)]);

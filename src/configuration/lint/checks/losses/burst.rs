@@ -20,7 +20,7 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          more memory, and a bridge of that broker with MQTT 5 needs `bridge_receive_maximum`.\n\n\
          If you cannot change the remote broker, write `notifications_local_only true` in the bridge, and keep \
          the default limit. If a program there reads the bridge's state, or with those old versions, give the \
-         rule QoS 1.\n\n\
+         rule QoS 1. Neither line helps if the receiver is mosquitto 2.0.16: see `--explain old-mosquitto`.\n\n\
          A full queue (`max_queued_messages`) also drops what was acknowledged, and a larger one costs more memory. \
          Mosquitto 2.1.2 has a bug that `check` neither simulates nor reports: each failed attempt of a bridge \
          to connect queues another copy of the retained messages that its `out` rules match.",

@@ -8,7 +8,8 @@ use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::advice::bugs::{
-    Bug, EXPIRED_BRIDGE, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, STALLED_BRIDGE, UNSAVED_BRIDGE,
+    Bug, EXPIRED_BRIDGE, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, SINGLE_HANDSHAKE, STALLED_BRIDGE,
+    UNSAVED_BRIDGE,
 };
 use crate::conf::advice::inflight::Limit;
 use crate::conf::advice::version_2_0;
@@ -25,7 +26,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
          start with options that are new in 2.1. After a cut, 2.0.0 to 2.0.12 lose most of the QoS 2 messages that \
          they have queued for a bridge, unless the receiving broker has `max_inflight_messages 0`. Before 2.0.13, \
          `max_keepalive` must be at least 10. Before 2.0.15, a bridge with `cleansession true` is never saved, and \
-         2.0.15 drops the saved messages of each bridge when it starts. \
+         2.0.15 drops the saved messages of each bridge when it starts. 2.0.16 accepts only one QoS 2 message of a sender \
+         at a time, whatever `max_inflight_messages` is, and drops the others. \
          From 2.0.12 to 2.0.22, `per_listener_settings true` drops the messages for offline clients. \
          Before 2.0.12, a `mount_point` stays in the topics that clients receive. \
          If a compose file names a version with one of these bugs, the finding is a warning. Twinboard does not \
@@ -133,10 +135,21 @@ fn find_bugs(system: &System, found: &mut Findings) {
         }
     }
     let all: Vec<_> = system.links().collect();
+    for link in &all {
+        find_single_handshake(system, link, found);
+    }
     for link in links(system) {
         find_stalled_bridge(system, &all, &link, found);
         find_unsaved_bridge(&link, found);
     }
+}
+
+/// Each bridge with QoS 2 would have this bug of one release, so it is reported only for its image.
+fn find_single_handshake(system: &System, link: &Link<'_>, found: &mut Findings) {
+    let Some(line) = system.rule_with_single_handshake(link) else { return };
+    let what = format!("as the receiver of bridge {}, {SINGLE_HANDSHAKE}", link.settings.name);
+    let fix = "install a newer mosquitto, or give the rule QoS 1";
+    found.add(Severity::Warning, link.at(line), what, fix);
 }
 
 fn find_stalled_bridge(system: &System, links: &[Link<'_>], link: &Link<'_>, found: &mut Findings) {
