@@ -27,6 +27,8 @@ pub struct ListenerReach {
     pub login: Login,
     /// The lines that decide all this, such as "mosquitto.conf:1,2; compose.yml:7".
     places: String,
+    /// Whether more clients may reach it than the fields above say, depending on mosquitto's build.
+    may_be_open: bool,
 }
 
 /// What a client needs to be accepted.
@@ -88,6 +90,8 @@ impl Config {
             from_network: is_open && (has_network_address || is_published_to_network),
             login: self.login_of_listener(&listener, is_text),
             places: self.deciding_lines(&listener, published.as_ref()),
+            may_be_open: self.settings.limits.like_mosquitto
+                && self.origins.access.doubtful_addresses.contains(&listener.line),
             listener,
             is_text,
             published,
@@ -154,6 +158,12 @@ impl Config {
 }
 
 impl ListenerReach {
+    /// Whether some builds of mosquitto ignore its loopback address, and listen on all addresses.
+    #[doc(hidden)]
+    pub fn may_be_open(&self) -> bool {
+        self.may_be_open
+    }
+
     /// How a compose file publishes the port, such as ` (1884:1883)`; empty if that changes nothing.
     pub(crate) fn mapping(&self) -> String {
         let port = self.listener.port;
@@ -186,7 +196,8 @@ impl ListenerReach {
             Login::Impossible => "refuses all",
             Login::BrokenTls => "not known: its TLS is incomplete",
         };
-        let word = |can: bool| if can { "yes" } else { "no" };
+        let otherwise = if self.may_be_open { "unknown" } else { "no" };
+        let word = |can: bool| if can { "yes" } else { otherwise };
         [
             &port,
             word(self.from_machine),

@@ -116,6 +116,7 @@ pub fn limits(system: &System, said: &Said) -> Limits {
     for node in &system.nodes {
         assume_broker(node, said, &mut assumed);
         add_unseen(&node.conf, &mut unfollowed);
+        add_doubtful_addresses(&node.conf, &mut unfollowed);
         unfollowed.add_gaps(gaps_of_broker(node));
     }
     add_unreadable(system, said, &mut unfollowed);
@@ -158,6 +159,15 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
     }
     let gaps = site.image_files.iter().map(|line| Gap::at(conf.at(*line), OF_IMAGE));
     unseen.add_gaps(gaps.collect());
+}
+
+/// Adds the listeners whose reach depends on the build of mosquitto. They do not stop `--fix`.
+fn add_doubtful_addresses(conf: &Config, unknown: &mut Facts) {
+    let fact = "some builds of mosquitto, such as Debian's 2.0.11, open this WebSocket port on all addresses, unless \
+                the listener has `socket_domain ipv4`";
+    for port in conf.reach().iter().filter(|port| port.may_be_open()) {
+        unknown.add_gaps(vec![Gap::at(conf.at(port.listener.line), fact)]);
+    }
 }
 
 fn add_unreadable(system: &System, said: &Said, unfollowed: &mut Facts) {

@@ -58,7 +58,8 @@ pub fn sentence(broker: &Node) -> Option<String> {
             (false, false) => "its own container",
         };
         let [port, .., login, _] = reach.cells();
-        ((place, login), port)
+        let bound = if reach.may_be_open() { "at least " } else { "" };
+        ((format!("{bound}{place}"), login), port)
     });
     let ports: Vec<_> = ports.collect();
     let ports = ports.chunk_by(|one, next| one.0 == next.0).map(|alike| {

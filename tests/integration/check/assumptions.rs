@@ -215,6 +215,32 @@ fn a_websocket_listener_is_closed_with_its_socket_domain() {
     }
 }
 
+/// Debian's mosquitto 2.0.11 listens on all addresses in the doubtful cases, and its 2.0.21 does not.
+#[test]
+fn a_websocket_listener_is_called_local_only_if_each_build_keeps_its_address() {
+    const DOUBT: &str = "open this WebSocket port on all addresses";
+    const WEBSOCKET: &str = "listener 9001 127.0.0.1\nprotocol websockets\n";
+    for (lines, is_doubtful) in [
+        (WEBSOCKET, true),
+        (&format!("{WEBSOCKET}socket_domain ipv6"), true),
+        (&format!("{WEBSOCKET}listener 9002 127.0.0.1\nsocket_domain ipv4"), true),
+        (&format!("{WEBSOCKET}socket_domain ipv4"), false),
+        ("listener 9001 ::1\nprotocol websockets", false),
+        ("listener 9001 127.0.0.1", false),
+    ] {
+        let said = answer(&[("a.conf", &format!("{LOCAL}{lines}\n"))], &["check"]);
+        let doubts = [DOUBT, "at least this machine on port 9001"].map(|text| said.contains(text));
+        assert_eq!(doubts, [is_doubtful; 2], "{lines}\n{said}");
+    }
+    for (tag, is_doubtful) in [("2.0.10", true), ("2.0.11", false), ("2.1-alpine", false)] {
+        let compose = compose(tag, &[&format!("./a.conf:{CONF}")]) + "    ports: ['9001:9001']\n";
+        let conf = format!("{OPEN}{WEBSOCKET}");
+        let said = answer(&[("compose.yml", &compose), ("a.conf", &conf)], &["check"]);
+        let doubts = [DOUBT, " unknown ", "ignores that address"].map(|text| said.contains(text));
+        assert_eq!(doubts, [is_doubtful; 3], "{tag}\n{said}");
+    }
+}
+
 /// The ranges are those of RFC 6598, RFC 4193 and RFC 5737.
 #[test]
 fn two_brokers_that_may_bridge_to_each_other_get_a_loop_or_the_option_that_shows_it() {

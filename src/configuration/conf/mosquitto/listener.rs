@@ -6,6 +6,7 @@
 //! of text in place of MQTT packets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
@@ -429,6 +430,7 @@ impl Listeners {
         let text_listeners = self.find_text_listeners(reader);
         self.finish_transports(reader);
         self.check_loopback_interfaces(reader);
+        self.note_doubtful_addresses(reader);
         self.check_port_conflicts(reader);
         self.check_option_above_listeners(reader);
         self.set_limits(&mut reader.config.settings);
@@ -467,6 +469,26 @@ impl Listeners {
                 let more = listener.further_advice_for_loopback();
                 let note = Mistake::refused(what, format!("write `127.0.0.1` in its place{more}"));
                 reader.config.notes.push(reader.mistake(&reader.line(listener.line), note));
+            }
+        }
+    }
+
+    /// Notes the WebSocket listeners on an IPv4 loopback address that may listen on all addresses.
+    /// Before 2.1, mosquitto leaves the address to libwebsockets, which before 4.2 ignores an IPv4 address
+    /// for its IPv6 socket. The official images have 4.2 since 2.0.11. [`lws_interface_to_sa`; tried with
+    /// Debian's 2.0.11 and 2.0.21, and with 2.0.22 on libwebsockets 4.2.1]
+    fn note_doubtful_addresses(&self, reader: &mut ConfReader<'_>) {
+        if matches!(reader.config.image(), Some(Image::V2_0(11..) | Image::V2_1)) {
+            return;
+        }
+        for (index, listener) in self.found.iter().enumerate() {
+            let address = listener.bind_address.as_deref().unwrap_or_default();
+            let domain = reader.order.last.get(&(self.section(index, reader), "socket_domain"));
+            if listener.transport.protocol == Protocol::WebSockets
+                && address.parse().is_ok_and(|ip: Ipv4Addr| ip.is_loopback())
+                && domain.is_none_or(|(line, _)| line.value != "ipv4")
+            {
+                reader.config.origins.access.doubtful_addresses.insert(listener.line);
             }
         }
     }

@@ -45,6 +45,8 @@ pub struct AccessSources {
     pub logins: BTreeMap<usize, usize>,
     /// The lines of the listeners that `bind_interface` keeps on the loopback.
     pub on_loopback_interface: BTreeSet<usize>,
+    /// The lines of the listeners whose loopback address some builds of mosquitto ignore.
+    pub doubtful_addresses: BTreeSet<usize>,
     /// The line with `per_listener_settings true`.
     pub per_listener: Option<usize>,
     /// The line of a certificate without its key, or of a key without its certificate, by the line

@@ -147,6 +147,8 @@ fn check_container_loopback(
             found.holds_unless(Severity::Note, &doubt);
         } else if line == 0 && container.has_unknown_version {
             found.holds_unless(Severity::Warning, "its image has mosquitto 1");
+        } else if port.may_be_open() {
+            found.holds_unless(Severity::Warning, "its build of mosquitto ignores that address");
         }
     }
 }
