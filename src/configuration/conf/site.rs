@@ -77,11 +77,6 @@ pub struct Site {
     pub absent_files: Vec<(usize, String)>,
     /// The lines that name such a file by a relative path, with that path.
     pub relative_files: Vec<(usize, String)>,
-    /// The files and folders that were read outside the user's folder. The broker's machine may have
-    /// others under these paths.
-    pub outside_files: BTreeSet<String>,
-    /// Whether one of those is an `include_dir`.
-    pub includes_outside: bool,
     /// The names of its password files and ACLs, as mistakes have them.
     pub login_files: BTreeSet<String>,
     /// Whether the files show that it runs as a system service or in a container.

@@ -216,12 +216,13 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
 }
 
 fn assume_broker(Node { name, conf, .. }: &Node, said: &Said, assumed: &mut Facts) {
-    let Some(site) = conf.site() else { return };
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
-    if !site.outside_files.is_empty() {
-        let files = listed(site.outside_files.iter().map(|path| format!("`{path}`")), MAX_NAMES);
+    let outside = &conf.origins.outside.paths;
+    if !outside.is_empty() {
+        let files = listed(outside.iter().map(|path| format!("`{path}`")), MAX_NAMES);
         add(&format!("the broker gets the same {files} as this computer has outside your folder"));
     }
+    let Some(site) = conf.site() else { return };
     if !conf.settings.limits.like_mosquitto {
         return;
     }

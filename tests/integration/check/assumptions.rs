@@ -157,6 +157,29 @@ fn a_file_that_was_read_outside_the_folder_is_an_assumption() {
 }
 
 #[test]
+fn a_file_that_was_read_outside_a_scenario_is_an_assumption() {
+    for (line, outside) in [
+        ("include_dir ../parts", Some("parts")),
+        ("acl_file ../rights", Some("rights")),
+        ("acl_file ../lab/rights", None),
+        ("acl_file ../absent", None),
+    ] {
+        let machine = folder(&[
+            ("lab/scenario.toml", "title = \"A\"\n[[board]]\nname = \"a\"\nconf = \"a.conf\"\n"),
+            ("lab/a.conf", &format!("{LOCAL}{line}\n")),
+            ("lab/rights", "topic #\n"),
+            ("parts/b.conf", "max_queued_messages 5000\n"),
+            ("rights", "topic #\n"),
+        ]);
+        let (said, _) = answer_in(&machine.path().join("lab"), &["check"]);
+        match outside {
+            Some(name) => assert_says(&said, &[&format!("/{name}` as this computer has")], &[]),
+            None => assert_says(&said, &[], &["as this computer has"]),
+        }
+    }
+}
+
+#[test]
 fn a_word_that_resembles_an_option_does_not_make_a_broker_of_another_programs_file() {
     for (path, text, is_broker) in [
         ("etc/dnsmasq.d/local.conf", "bind-interfaces", false),
@@ -232,7 +255,7 @@ fn a_websocket_listener_is_called_local_only_if_each_build_keeps_its_address() {
         let doubts = [DOUBT, "at least this machine on port 9001"].map(|text| said.contains(text));
         assert_eq!(doubts, [is_doubtful; 2], "{lines}\n{said}");
     }
-    for (tag, is_doubtful) in [("2.0.10", true), ("2.0.11", false), ("2.1-alpine", false)] {
+    for (tag, is_doubtful) in [("2.0.12", true), ("2.0.13", false), ("2.1-alpine", false)] {
         let compose = compose(tag, &[&format!("./a.conf:{CONF}")]) + "    ports: ['9001:9001']\n";
         let conf = format!("{OPEN}{WEBSOCKET}");
         let said = answer(&[("compose.yml", &compose), ("a.conf", &conf)], &["check"]);

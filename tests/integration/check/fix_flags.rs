@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::common::answer::{OPEN, answer_in, assert_says, compose, folder};
+use crate::common::answer::{OPEN, answer_in, assert_says, compose, folder, shown};
 use crate::common::process::{Process, free_port};
 
 const LOCAL: &str = "listener 1883 127.0.0.1\nallow_anonymous true\n";
@@ -361,7 +361,7 @@ fn fix_changes_no_file_outside_the_folder() {
     let outside = folder(&[("up.conf", bridge)]);
     let main = format!("{LOCAL}{SAVES}include_dir {}\n", outside.path().display());
     let (said, _) = answer_in(folder(&[("a.conf", &main)]).path(), &["check", "--fix"]);
-    assert_says(&said, &["up.conf is outside the folder"], &[]);
+    assert_says(&said, &[&format!("{} is outside the folder", shown(outside.path()))], &[]);
     #[cfg(unix)]
     {
         let root = folder(&[("a.conf", &format!("{LOCAL}{SAVES}include_dir conf.d\n"))]);
@@ -373,6 +373,22 @@ fn fix_changes_no_file_outside_the_folder() {
         );
     }
     assert_eq!(text(outside.path(), "up.conf"), bridge);
+}
+
+/// The broker's machine may have other files there, such as one with a second `persistence_location`.
+#[test]
+fn fix_leaves_a_broker_alone_that_includes_a_folder_of_this_computer() {
+    let outside = folder(&[("rights", "topic #\n")]);
+    let path = shown(outside.path());
+    for (line, is_fixed) in
+        [(format!("include_dir {path}"), false), (format!("acl_file {path}/rights"), true)]
+    {
+        let conf = format!("{LOCAL}{SAVES}{line}\nconnection up\naddress far:1883\ntopic a out\n");
+        let folder = folder(&[("a.conf", &conf)]);
+        let (said, _) = answer_in(folder.path(), &["check", "--fix"]);
+        assert_eq!(text(folder.path(), "a.conf") != conf, is_fixed, "{said}");
+        assert_says(&said, &["as this computer has"], &[]);
+    }
 }
 
 #[test]

@@ -474,11 +474,11 @@ impl Listeners {
     }
 
     /// Notes the WebSocket listeners on an IPv4 loopback address that may listen on all addresses.
-    /// Before 2.1, mosquitto leaves the address to libwebsockets, which before 4.2 ignores an IPv4 address
-    /// for its IPv6 socket. The official images have 4.2 since 2.0.11. [`lws_interface_to_sa`; tried with
-    /// Debian's 2.0.11 and 2.0.21, and with 2.0.22 on libwebsockets 4.2.1]
+    /// Before 2.1, mosquitto leaves the address to libwebsockets, which before 4.2.1 ignores an IPv4
+    /// address for its IPv6 socket. The official images have 4.2.1 since 2.0.13. [`lws_interface_to_sa`;
+    /// tried with Debian's 2.0.11 and 2.0.21, and with 2.0.22 on libwebsockets 4.2.1]
     fn note_doubtful_addresses(&self, reader: &mut ConfReader<'_>) {
-        if matches!(reader.config.image(), Some(Image::V2_0(11..) | Image::V2_1)) {
+        if matches!(reader.config.image(), Some(Image::V2_0(13..) | Image::V2_1)) {
             return;
         }
         for (index, listener) in self.found.iter().enumerate() {

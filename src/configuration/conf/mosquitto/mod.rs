@@ -37,6 +37,7 @@ pub(crate) mod named_files;
 pub mod options;
 mod order;
 mod origins;
+pub(crate) mod outside;
 mod plugin;
 mod reader;
 mod service;
@@ -206,10 +207,11 @@ impl Config {
             || self.origins.unread.options.iter().any(|(_, option)| option.starts_with("listener."))
     }
 
-    /// Whether an `include_dir` could not be read, or was read outside the user's folder.
+    /// Whether an `include_dir` could not be read, or was read outside the user's folder. A scenario
+    /// runs on this computer, so it gets the files that were read.
     pub(crate) fn may_include_unseen_files(&self) -> bool {
         !self.origins.unread.includes.is_empty()
-            || self.site().is_some_and(|site| site.includes_outside)
+            || self.site().is_some() && self.origins.outside.include_dir.is_some()
     }
 
     /// The names of the main file and the included files. A name may occur more than once.

@@ -4,12 +4,14 @@
 
 use std::path::Path;
 
+use super::Entry;
 use super::include::OtherFiles;
 use super::line::Line;
 use super::options::{ConfOption, Section};
 use super::reader::ConfReader;
 use super::value::{Content, Kind};
 use crate::compat::markers::unreadable;
+use crate::conf::characters::first_odd;
 use crate::conf::error::Mistake;
 
 /// Mosquitto's packages and images have these folders, also if this machine has not.
@@ -28,6 +30,23 @@ const PACKAGE_FOLDERS: [&str; 10] = [
 
 /// The help for a missing folder.
 pub(super) const CREATE_FOLDER: &str = "create the folder; in a container, mount a volume there";
+
+pub(crate) fn names_tls_file(entry: &Entry<'_>) -> bool {
+    entry.option.is_some_and(|option| option.is_for_tls && matches!(option.kind, Kind::Path(_)))
+}
+
+/// Whether a line names a certificate, a key or a file with logins.
+pub(crate) fn names_secret_file(entry: &Entry<'_>) -> bool {
+    let has_logins = matches!(entry.name(), "password_file" | "acl_file" | "psk_file");
+    let path = entry.text();
+    // A path that is written wrongly has a finding of its own.
+    let is_plain = || {
+        !path.is_empty()
+            && !path.contains(['#', '"', '\'', '$', '~', '='])
+            && first_odd(path).is_none()
+    };
+    (has_logins || names_tls_file(entry)) && is_plain()
+}
 
 /// Adds a note for each file that mosquitto cannot use.
 pub(super) fn check(reader: &mut ConfReader<'_>) {

@@ -139,6 +139,7 @@ impl Found {
         leads: BTreeMap<Address, Lead>,
         store_rival: Option<StoreRival>,
     ) {
+        self.conf.origins.outside = self.outside();
         self.conf.origins.deployment.site = Some(Arc::new(Site {
             source: self.source,
             container: self.paths.container.clone(),
@@ -151,8 +152,6 @@ impl Found {
             image_files: self.image_files(),
             absent_files: self.absent_files(),
             relative_files: self.relative_files(),
-            outside_files: self.outside_files(),
-            includes_outside: self.includes_outside(),
             login_files: self.conf.origins.access.files.clone(),
             is_deployed: self.is_deployed(),
             store_rival,

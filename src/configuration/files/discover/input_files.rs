@@ -2,38 +2,24 @@
 //! which are absent here, which are outside the user's folder, which only its image can have, and
 //! which depend on its working folder.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use twinboard_messaging::text::with_slashes;
 
 use super::Found;
 use super::store::is_in_installation;
-use crate::conf::characters::first_odd;
+use crate::conf::mosquitto::named_files::{names_secret_file, names_tls_file};
+use crate::conf::mosquitto::outside::Outside;
 use crate::conf::mosquitto::value::{Content, Kind};
-use crate::conf::mosquitto::{Document, Entry, parse_lines};
+use crate::conf::mosquitto::{Document, Entry};
 use crate::conf::paths::clean;
 use crate::conf::site::Source;
-
-fn names_tls_file(entry: &Entry<'_>) -> bool {
-    entry.option.is_some_and(|option| option.is_for_tls && matches!(option.kind, Kind::Path(_)))
-}
 
 impl Found {
     /// The wanted ones of the lines that name a certificate, a key or a file with logins, each with its path.
     fn secret_files(&self, is_wanted: impl Fn(&Entry<'_>) -> bool) -> Vec<(usize, String)> {
         let document = Document::new(&self.joined.text);
-        let named = document.entries().filter(|entry| {
-            let has_logins = matches!(entry.name(), "password_file" | "acl_file" | "psk_file");
-            let path = entry.text();
-            // A path that is written wrongly has a finding of its own.
-            let is_plain = || {
-                !path.is_empty()
-                    && !path.contains(['#', '"', '\'', '$', '~', '='])
-                    && first_odd(path).is_none()
-            };
-            (has_logins || names_tls_file(entry)) && is_plain() && is_wanted(entry)
-        });
+        let named = document.entries().filter(|entry| names_secret_file(entry) && is_wanted(entry));
         named.map(|entry| (entry.line.number, entry.text().to_owned())).collect()
     }
 
@@ -81,27 +67,17 @@ impl Found {
         })
     }
 
-    fn is_outside(&self, path: &Path) -> bool {
-        !clean(path).starts_with(&self.paths.tree.root)
-    }
-
-    /// The folders of its `include_dir` lines, as far as they are here.
-    fn include_folders(&self) -> impl Iterator<Item = PathBuf> {
-        let includes = parse_lines(&self.text).filter(|line| line.option == "include_dir");
-        includes.filter_map(|line| self.paths.find(line.words().next()?).ok())
-    }
-
-    pub(super) fn includes_outside(&self) -> bool {
-        self.include_folders().any(|folder| self.is_outside(&folder))
-    }
-
-    /// See [`Site::outside_files`](crate::conf::site::Site::outside_files).
-    pub(super) fn outside_files(&self) -> BTreeSet<String> {
-        let named = self.secret_files(|_| true);
-        let named = named.iter().filter_map(|(_, path)| self.paths.find(path).ok());
-        let main = (self.source == Source::File).then(|| self.path.clone());
-        let read = named.chain(self.include_folders()).chain(main);
-        read.filter(|path| self.is_outside(path)).map(|path| with_slashes(&path)).collect()
+    pub(super) fn outside(&self) -> Outside {
+        let if_outside = |path: &Path| {
+            (!clean(path).starts_with(&self.paths.tree.root)).then(|| with_slashes(path))
+        };
+        let mut outside = Outside::of(&self.text, &self.joined.text, |path| {
+            if_outside(&self.paths.find(path).ok()?)
+        });
+        if self.source == Source::File {
+            outside.paths.extend(if_outside(&self.path));
+        }
+        outside
     }
 
     /// The lines that name a file to read, which is not here and which the container's image may

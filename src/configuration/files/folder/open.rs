@@ -6,14 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use twinboard_messaging::broker::Address;
+use twinboard_messaging::text::with_slashes;
 
 use super::Folder;
 use crate::conf::ConfText;
 use crate::conf::engine::{Engine, EngineOverride};
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::ScenarioFiles;
+use crate::conf::mosquitto::outside::Outside;
 use crate::conf::mosquitto::{Config, include, read_for};
-use crate::conf::paths::is_conf;
+use crate::conf::paths::{clean, is_conf};
 use crate::conf::scenario::read::{self, MAX_SUGGESTIONS, suggestion};
 use crate::conf::scenario::source::SourceFile;
 use crate::conf::scenario::{Board, SCENARIO_FILE, Scenario};
@@ -142,6 +144,8 @@ impl Folder {
         if let Some(folder) = &text.folder {
             conf.find_certificates(|path| folder.join(path));
         }
+        conf.origins.outside =
+            Outside::of(&text.text, &joined.text, |path| self.find_outside(path));
         mistakes.extend(conf_mistakes);
         text.text = joined.text;
         text.origins = joined.origins;
@@ -155,6 +159,13 @@ impl Folder {
             .map(|(name, text)| (name.clone(), text.clone()))
             .collect();
         conf
+    }
+
+    /// Where a path in a config file leads, if that exists and is outside the scenario's folder.
+    fn find_outside(&self, path: &str) -> Option<String> {
+        let folder = self.path()?;
+        let path = clean(&folder.join(path));
+        (!path.starts_with(folder) && path.exists()).then(|| with_slashes(&path))
     }
 
     /// The current name of a board, which the user may still call by that of an earlier release.

@@ -22,7 +22,6 @@ use super::preview::Counts;
 use super::{Change, Edit, Fix, side_effects};
 use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
-use crate::conf::mosquitto::Config;
 use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
 use crate::files::folder::transaction::Protection;
@@ -258,6 +257,9 @@ impl Baseline<'_> {
         if let Some(mistake) = mistake {
             return Some(Risk::Mistake(Place::of(mistake)));
         }
+        if let Some(folder) = &broker.conf.origins.outside.include_dir {
+            return Some(Risk::Protected(folder.clone(), Protection::Outside));
+        }
         let gap = gaps_of_broker(broker).into_iter().next()?;
         Some(Risk::NotFollowed(gap.place))
     }
@@ -292,14 +294,12 @@ impl Baseline<'_> {
         }
     }
 
-    /// What stands against persistence for a broker.
+    /// What stands against persistence for a broker, or against the place in which it would save.
     fn risk_of_saving(&self, node: usize, fix: &Fix) -> Option<Risk> {
-        let broker = &self.system.nodes[node];
-        self.risk_at_broker(node).or_else(|| self.risk_of_store(&broker.conf, fix))
-    }
-
-    /// What stands against the folder or the file in which the broker would save.
-    fn risk_of_store(&self, conf: &Config, fix: &Fix) -> Option<Risk> {
+        if let Some(risk) = self.risk_at_broker(node) {
+            return Some(risk);
+        }
+        let conf = &self.system.nodes[node].conf;
         let site = conf.site()?;
         // A broker with persistence may have saved data in its working folder, except in
         // mosquitto's plain image.

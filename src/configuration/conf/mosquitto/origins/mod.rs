@@ -4,6 +4,7 @@
 mod private_data;
 
 use self::private_data::{AccessSources, Advice, Deployment, MoreSettings, Programs, Unread};
+use super::outside::Outside;
 use crate::conf::error::Mistake;
 
 /// Where a configuration comes from: the file and the line behind each line of the joined text.
@@ -20,6 +21,7 @@ pub struct Origins {
     #[doc(hidden)]
     pub access: AccessSources,
     pub(crate) unread: Unread,
+    pub(crate) outside: Outside,
     pub(crate) advice: Advice,
     #[doc(hidden)]
     pub deployment: Deployment,
