@@ -6,7 +6,6 @@
 //! of text in place of MQTT packets.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
@@ -485,7 +484,7 @@ impl Listeners {
             let address = listener.bind_address.as_deref().unwrap_or_default();
             let domain = reader.order.last.get(&(self.section(index, reader), "socket_domain"));
             if listener.transport.protocol == Protocol::WebSockets
-                && address.parse().is_ok_and(|ip: Ipv4Addr| ip.is_loopback())
+                && address.starts_with("127.")
                 && domain.is_none_or(|(line, _)| line.value != "ipv4")
             {
                 reader.config.origins.access.doubtful_addresses.insert(listener.line);

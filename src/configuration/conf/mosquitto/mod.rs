@@ -36,8 +36,7 @@ pub(crate) mod named_files;
 #[doc(hidden)]
 pub mod options;
 mod order;
-mod origins;
-pub(crate) mod outside;
+pub(crate) mod origins;
 mod plugin;
 mod reader;
 mod service;

@@ -13,7 +13,7 @@ use crate::conf::ConfText;
 use crate::conf::engine::{Engine, EngineOverride};
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::ScenarioFiles;
-use crate::conf::mosquitto::outside::Outside;
+use crate::conf::mosquitto::origins::outside::Outside;
 use crate::conf::mosquitto::{Config, include, read_for};
 use crate::conf::paths::{clean, is_conf};
 use crate::conf::scenario::read::{self, MAX_SUGGESTIONS, suggestion};

@@ -1,10 +1,11 @@
 //! Maps each line of a config file that was joined with its included files back to where it was
 //! written, for messages.
 
+pub(crate) mod outside;
 mod private_data;
 
+use self::outside::Outside;
 use self::private_data::{AccessSources, Advice, Deployment, MoreSettings, Programs, Unread};
-use super::outside::Outside;
 use crate::conf::error::Mistake;
 
 /// Where a configuration comes from: the file and the line behind each line of the joined text.

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use super::named_files::names_secret_file;
-use super::{Document, parse_lines};
+use crate::conf::mosquitto::named_files::names_secret_file;
+use crate::conf::mosquitto::{Document, parse_lines};
 
 /// The paths of what was read outside the user's folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
