@@ -43,4 +43,5 @@ pub const LESSONS: &[Folder] = &[
     folder!("lessons/", "triangle": "lesson.md" "scenario.toml" "north.conf" "east.conf" "west.conf"),
     folder!("lessons/", "renamed": "lesson.md" "scenario.toml" "board1.conf" "board2.conf"),
     folder!("lessons/", "false-defaults": "lesson.md" "scenario.toml" "board1.conf" "board2.conf"),
+    folder!("lessons/", "restoring": "lesson.md" "scenario.toml" "board1.conf" "board2.conf"),
 ];

@@ -63,6 +63,13 @@ pub fn load(folder: &Folder) -> Result<LoadedLesson, String> {
             return Err(mistake.to_string());
         }
     }
+    for change in extras.iter().filter_map(|extras| extras.change.as_ref()) {
+        if let Err(why) = changed(folder, change).and_then(|files| system(&files)) {
+            let what = format!("`change` is not valid: {why}");
+            let mistake = Mistake { file: name, line: Some(change.line), ..Mistake::new(what) };
+            return Err(mistake.to_string());
+        }
+    }
     Ok(LoadedLesson { folder: folder.clone(), lesson, extras })
 }
 
@@ -194,20 +201,22 @@ fn world(folder: &Folder) -> Result<World, String> {
 /// When the lesson or its scenario has mistakes.
 pub fn check(folder: &Folder) -> Result<Vec<Mistake>, String> {
     let loaded = load(folder)?;
-    let lesson = &loaded.lesson;
     let mut mistakes = Vec::new();
-    let mut world = world(folder)?;
-    let Ok(mut player) = ScriptPlayer::new(&mut world);
-    for task in lesson.tasks().filter(|task| task.engine.is_none()) {
-        let mut checker = Checker { folder, task, mistakes: &mut mistakes };
-        match &task.answer {
-            Answer::Change(solution) => checker.check_solution(solution)?,
-            Answer::Place(names, _) => {
-                checker.check_places(names, &player.snapshot);
-                let Ok(()) = checker.play(&mut player);
-            }
-            Answer::Number(_) | Answer::Choice(..) => {
-                let Ok(()) = checker.play(&mut player);
+    for series in loaded.all_series()? {
+        let mut world = world(&series.files)?;
+        let Ok(mut player) = ScriptPlayer::new(&mut world);
+        let tasks = series.parts.filter_map(|part| loaded.task(part));
+        for task in tasks.filter(|task| task.engine.is_none()) {
+            let mut checker = Checker { folder, task, mistakes: &mut mistakes };
+            match &task.answer {
+                Answer::Change(solution) => checker.check_solution(solution)?,
+                Answer::Place(names, _) => {
+                    checker.check_places(names, &player.snapshot);
+                    let Ok(()) = checker.play(&mut player);
+                }
+                Answer::Number(_) | Answer::Choice(..) => {
+                    let Ok(()) = checker.play(&mut player);
+                }
             }
         }
     }
@@ -481,6 +490,41 @@ mod tests {
             wrong[0].to_string().starts_with("lesson.fr.md:9: this condition does not hold"),
             "{wrong:?}"
         );
+    }
+
+    /// A second question like that of [`CLAIM`], with this line in its block.
+    fn second_question(line: &str) -> String {
+        let part = CLAIM.replace("# Title\n", "");
+        part.replace("right = 3\n", &format!("right = 3\n{line}\n"))
+    }
+
+    #[test]
+    fn a_change_starts_a_new_system_in_which_later_questions_continue() {
+        let change = "change = { file = 'board1.conf', old = 'topic count', new = 'topic +' }";
+        let continued = second_question("");
+        // Without a new system, the tally has counted six numbers.
+        let is_too_low = |mistake: &String| mistake.contains("the real number is higher");
+        assert!(check(&format!("{CLAIM}{continued}")).iter().any(is_too_low));
+        let lesson = format!("{CLAIM}{}", second_question(change));
+        assert_eq!(check(&lesson), [""; 0]);
+        assert!(check(&format!("{lesson}{continued}")).iter().any(is_too_low));
+        let wrong = check(&lesson.replace("topic +", "topic other"));
+        assert!(wrong[0].starts_with("lesson.md:20: this condition does not hold"), "{wrong:?}");
+    }
+
+    #[test]
+    fn a_change_that_does_not_fit_is_reported_with_its_line() {
+        for (change, expected) in [
+            ("file = 'none.conf', old = 'a', new = 'b'", "there is no file none.conf"),
+            ("file = 'board1.conf', old = 'nowhere', new = ''", "does not contain `nowhere`"),
+            ("file = 'board1.conf', old = 'true', new = 'maybe'", "board1.conf:"),
+        ] {
+            let mut folder = Folder::builtin("counting").expect("a built-in scenario");
+            let part = second_question(&format!("change = {{ {change} }}"));
+            folder.files.insert(LESSON_FILE.to_owned(), format!("# Title\n{part}"));
+            let why = read(&folder).expect_err("a mistake");
+            assert!(why.starts_with("lesson.md:6: ") && why.contains(expected), "{why}");
+        }
     }
 
     #[test]

@@ -4,6 +4,9 @@
 //! A *variant* is a question with one thing changed. The lesson's file describes that change under
 //! the key `otherwise`.
 //!
+//! A question continues with the system that the previous one has left, unless it has a `change`.
+//! Then it starts a new system, and with it a new *series* of questions.
+//!
 //! Each story is played from the start of the system, so it is the same for all learners and for
 //! `lesson --check`. Playing is `async` only so that the window can compute it in slices between
 //! frames; [`finish`] computes it all at once.
@@ -15,6 +18,7 @@ use twinboard_configuration::conf::scenario::lesson::{
 };
 use twinboard_configuration::conf::scenario::{Condition, Step};
 use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::PacketKind;
 
 use super::lesson::{self, system};
@@ -26,8 +30,15 @@ use super::story::{Focus, HANDSHAKE, Story};
 pub struct LoadedLesson {
     pub folder: Folder,
     pub lesson: Lesson,
-    /// The hint and the variant of each part.
+    /// The hint, the variant and the change of each part.
     pub extras: Vec<Extras>,
+}
+
+/// Parts of a lesson whose questions are played one after another in one system.
+#[derive(Debug)]
+pub(super) struct Series {
+    pub files: Folder,
+    pub parts: Range<usize>,
 }
 
 impl LoadedLesson {
@@ -35,14 +46,57 @@ impl LoadedLesson {
         self.lesson.parts.get(part)?.task.as_ref()
     }
 
-    /// The story of the last question among the first `parts` parts, played after the earlier ones.
-    /// Exercises, and tasks for a particular kind of broker (`engine`), are left out.
+    /// Whether any question has a `change`.
+    pub fn has_changes(&self) -> bool {
+        self.extras.iter().any(|extras| extras.change.is_some())
+    }
+
+    /// The series with which the first `parts` parts end.
+    fn series_up_to(&self, parts: usize) -> Result<Series, String> {
+        for (part, extras) in self.extras.iter().enumerate().take(parts).rev() {
+            if let Some(change) = &extras.change {
+                let files = lesson::changed(&self.folder, change)?;
+                return Ok(Series { files, parts: part..parts });
+            }
+        }
+        Ok(Series { files: self.folder.clone(), parts: 0..parts })
+    }
+
+    /// All series of the lesson, in their order.
+    pub(super) fn all_series(&self) -> Result<Vec<Series>, String> {
+        let count = self.extras.len();
+        let ends = (1..count).filter(|part| self.extras[*part].change.is_some()).chain([count]);
+        ends.map(|end| self.series_up_to(end)).collect()
+    }
+
+    /// The files of the system that runs at the end of the first `parts` parts.
+    pub fn files(&self, parts: usize) -> Result<Folder, String> {
+        Ok(self.series_up_to(parts)?.files)
+    }
+
+    /// The first broker or program that differs in that system from the lesson's own files.
+    pub fn changed_node(&self, parts: usize) -> Option<NodeName> {
+        let original = system(&self.folder).ok()?;
+        let changed = system(&self.files(parts).ok()?).ok()?;
+        let mut nodes = changed.hosts.iter().flat_map(|host| &host.nodes);
+        nodes.find(|node| !original.has_same(node)).map(|node| node.name.clone())
+    }
+
+    /// The story that ends where the question in `part` begins.
+    pub async fn story_before(&self, part: usize) -> Result<Story, String> {
+        let has_change = self.extras.get(part).is_some_and(|extras| extras.change.is_some());
+        if has_change { play(&self.files(part + 1)?, &[]).await } else { self.story(part).await }
+    }
+
+    /// The story of the last question among the first `parts` parts, played after the earlier ones
+    /// of its series. Exercises, and tasks for a particular kind of broker (`engine`), are left out.
     pub async fn story(&self, parts: usize) -> Result<Story, String> {
-        let tasks = (0..parts).filter_map(|part| self.task(part));
+        let series = self.series_up_to(parts)?;
+        let tasks = series.parts.filter_map(|part| self.task(part));
         let questions: Vec<_> = tasks
             .filter(|task| task.engine.is_none() && !matches!(task.answer, Answer::Change(_)))
             .collect();
-        play(&self.folder, &questions).await
+        play(&series.files, &questions).await
     }
 
     /// The variant of the question in `part`: a copy of this lesson with one change.
@@ -50,6 +104,13 @@ impl LoadedLesson {
         let old = change.old.clone().unwrap_or_default();
         let new = change.new.clone().unwrap_or_default();
         let mut variant = self.clone();
+        if change.without.as_deref() == Some("change") {
+            let left_out = variant.extras[part].change.as_mut();
+            let left_out = left_out.ok_or("this question has no `change`")?;
+            // The question still starts a new system.
+            left_out.new.clone_from(&left_out.old);
+            return Ok(variant);
+        }
         let task = variant.lesson.parts[part].task.as_mut().ok_or("this part has no question")?;
         if let Some(key) = &change.without {
             remove_steps(task, key)?;
@@ -257,6 +318,23 @@ mod tests {
         );
     }
 
+    #[test]
+    fn a_restart_ends_with_its_loss_unless_the_setting_is_the_usual_one() {
+        let loaded = load("restoring");
+        let places = ["card2_monitor", "card2_monitor", "card2_monitor", "card1_monitor"];
+        for (part, place) in places.into_iter().enumerate() {
+            let losses = |lesson: &LoadedLesson| -> Vec<String> {
+                let result = finish(lesson.story(part + 1)).expect("a run").result;
+                let losses = result.iter().filter(|scene| scene.caption.tone == Tone::Ends);
+                losses.map(|scene| scene.caption.place.id().to_owned()).collect()
+            };
+            assert_eq!(losses(&loaded), [place], "part {part}");
+            let otherwise = loaded.extras[part].otherwise.as_ref().expect("a variant");
+            let usual = loaded.variant(part, otherwise).expect("it fits");
+            assert_eq!(losses(&usual), [""; 0], "part {part}");
+        }
+    }
+
     /// The same run with a persistent session shows whether the clean one was the cause.
     #[test]
     fn a_clean_session_is_blamed_only_if_a_persistent_one_would_have_helped() {
@@ -331,6 +409,7 @@ mod tests {
             ("old = 'garden', new = 'door'", "no `[[step]]` here contains `garden`"),
             ("old = 'anna', new = 'änne'", "änne"),
             ("without = 'cut'", "no step `cut`"),
+            ("without = 'change'", "has no `change`"),
             ("old = 'door'", "`otherwise` must describe exactly one change"),
         ] {
             let mut folder = Folder::builtin_lesson("first-message").expect("built in");

@@ -121,6 +121,8 @@ impl Task {
 pub struct Extras {
     pub hint: Option<String>,
     pub otherwise: Option<Otherwise>,
+    /// With this, the question starts a new system: that of the lesson's files after the change.
+    pub change: Option<Solution>,
 }
 
 /// The "What if…?" of a question: one change with which its steps are run again.
@@ -134,7 +136,8 @@ pub struct Otherwise {
     pub file: Option<String>,
     pub old: Option<String>,
     pub new: Option<String>,
-    /// The steps with this key are left out: `cut`.
+    /// The steps with this key are left out: `cut`. The value `change` leaves out the question's
+    /// change instead.
     pub without: Option<String>,
     #[serde(skip)]
     pub line: usize,
@@ -395,6 +398,16 @@ mod tests {
             "right = \"b\"\n[answers]\na = { counted = { program = \"tally1\", received = 3 } }";
         check("right = 3", answers, "lesson.md:11: this is not one of the answers");
         check("question", "goal", "lesson.md:10: this goal has no solution");
+        check(
+            "right = 3",
+            "right = 3\nengine = 'rumqttd'\nchange = { file = 'a', old = 'b', new = 'c' }",
+            "lesson.md:13: only a question without `engine` can have `change`",
+        );
+        check(
+            "right = 3",
+            "right = 3\nchange = { file = 'a', old = '', new = 'c' }",
+            "lesson.md:12: `old` is empty",
+        );
         check("## One", "", "this block is before the first `##` heading");
         check("```\n\nAfter.", "", "lesson.md:10: this block has no end");
         check("```\n\nAfter.", "After.\n\n## Two", "lesson.md:10: this block has no end");

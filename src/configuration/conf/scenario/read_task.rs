@@ -31,6 +31,7 @@ struct RawTask {
     engine: Option<Spanned<String>>,
     hint: Option<String>,
     otherwise: Option<Spanned<Otherwise>>,
+    change: Option<Spanned<Solution>>,
     #[serde(default)]
     step: Vec<Spanned<Entries>>,
     #[serde(default)]
@@ -130,7 +131,8 @@ impl ScenarioReader<'_> {
         let text = text.into_inner();
         let task = Task { text, answer, steps, expectations, wrong_answers, packet, engine, line };
         let otherwise = raw.otherwise.map(|otherwise| self.otherwise(otherwise, &task));
-        Some((task, Extras { hint: raw.hint, otherwise }))
+        let change = raw.change.map(|change| self.change(change, &task));
+        Some((task, Extras { hint: raw.hint, otherwise, change }))
     }
 
     /// Checks that an expectation confirms the right answer, or says when the goal is reached.
@@ -171,6 +173,17 @@ impl ScenarioReader<'_> {
         }
         self.check_private_step(span.start, &PrivateStep::Console(new.clone()));
         Some(Spanned::new(span, Solution { file: String::new(), old: String::new(), new, line: 0 }))
+    }
+
+    fn change(&mut self, raw: Spanned<Solution>, task: &Task) -> Solution {
+        let (at, change) = located(raw);
+        if task.engine.is_some() || matches!(task.answer, Answer::Change(_)) {
+            self.add_mistake(at, "only a question without `engine` can have `change`", None);
+        } else if change.old.is_empty() {
+            let help = "write the text of the file that `new` replaces";
+            self.add_mistake(at, "`old` is empty", Some(help.to_owned()));
+        }
+        Solution { line: self.line_number(at), ..change }
     }
 
     fn otherwise(&mut self, raw: Spanned<Otherwise>, task: &Task) -> Otherwise {

@@ -5,6 +5,7 @@ use twinboard_configuration::conf::builtin::LESSONS;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 
 use super::*;
+use crate::run::slices::finish;
 
 /// The files of a built-in lesson, with mosquitto as each of its brokers.
 fn with_mosquitto(name: &str) -> Folder {
@@ -22,6 +23,43 @@ fn each_part_holds_for_the_simulated_mosquitto() {
         mistakes.extend(found.iter().map(|mistake| format!("{name}: {mistake}")));
     }
     assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+}
+
+#[test]
+fn the_lesson_about_restoring_has_the_brokers_of_the_dual_board() {
+    let options = |folder: Option<Folder>, file: &str| -> Vec<String> {
+        let folder = folder.expect("built in");
+        let lines = folder.files[file].lines();
+        lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect()
+    };
+    for file in ["board1.conf", "board2.conf"] {
+        assert_eq!(
+            options(Folder::builtin_lesson("restoring"), file),
+            options(Folder::builtin("dual-board"), file)
+        );
+    }
+}
+
+/// No condition of the lesson can check this, because a monitor shows only its last state.
+#[test]
+fn only_a_persistent_session_brings_a_failure_that_is_over() {
+    let receives_failure = |loaded: &LoadedLesson| {
+        let story = finish(loaded.story(2)).expect("a run");
+        story.end.entries.iter().any(|entry| {
+            let Event::Packet(event) = &entry.event else { return false };
+            let Some(message) = event.message() else { return false };
+            let states = serde_json::from_slice::<serde_json::Value>(&message.payload);
+            event.connection.cable.as_str() == "card2_monitor"
+                && states.is_ok_and(|states| states["sensor_1"] == false)
+        })
+    };
+    let built_in = Folder::builtin_lesson("restoring").expect("built in");
+    for folder in [built_in, with_mosquitto("restoring")] {
+        let clean = load(&folder).expect("a lesson");
+        let otherwise = clean.extras[1].otherwise.as_ref().expect("a variant");
+        let persistent = clean.variant(1, otherwise).expect("it fits");
+        assert!(!receives_failure(&clean) && receives_failure(&persistent));
+    }
 }
 
 #[cfg(all(feature = "live", target_os = "linux"))]
@@ -53,23 +91,25 @@ fn each_part_holds_for_the_real_mosquitto() {
         }
         mistakes.iter().map(|mistake| format!("{name}: {mistake}")).collect::<Vec<_>>()
     };
-    // The questions of a lesson build on each other in one system. Each exercise gets its own.
+    // The questions of a series build on each other in one system. Each exercise gets its own.
     let mistakes: Vec<String> = std::thread::scope(|scope| {
         let mut threads = Vec::new();
         for (name, _) in LESSONS {
             let folder = with_mosquitto(name);
-            let mut questions = Vec::new();
-            for task in
-                read(&folder).expect("a lesson").tasks().filter(|task| task.engine.is_none())
-            {
-                let Answer::Change(solution) = &task.answer else {
-                    questions.push(task.clone());
-                    continue;
-                };
-                let (files, task) = solved(&folder, task, solution).expect("it fits");
-                threads.push(scope.spawn(move || play(name, files, vec![task])));
+            let loaded = load(&folder).expect("a lesson");
+            for series in loaded.all_series().expect("each change fits") {
+                let mut questions = Vec::new();
+                let tasks = series.parts.filter_map(|part| loaded.task(part));
+                for task in tasks.filter(|task| task.engine.is_none()) {
+                    let Answer::Change(solution) = &task.answer else {
+                        questions.push(task.clone());
+                        continue;
+                    };
+                    let (files, task) = solved(&folder, task, solution).expect("it fits");
+                    threads.push(scope.spawn(move || play(name, files, vec![task])));
+                }
+                threads.push(scope.spawn(move || play(name, series.files, questions)));
             }
-            threads.push(scope.spawn(move || play(name, folder, questions)));
         }
         threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
     });

@@ -13,6 +13,7 @@
 mod fate;
 #[cfg(test)]
 mod fate_tests;
+mod lost_state;
 mod scene;
 mod selection;
 mod teller;
@@ -127,9 +128,15 @@ impl Story {
             // then.
             *why = at_end;
         }
-        let scenes = teller::tell(&end, since, &done[first_step..], focus);
+        let mut scenes = teller::tell(&end, since, &done[first_step..], focus);
+        let mut losses = lost_state::scenes(&done[first_step..], &end);
+        for lost in &losses {
+            let later = scenes.iter().position(|scene| scene.at > lost.at);
+            scenes.insert(later.unwrap_or(scenes.len()), lost.clone());
+        }
+        losses.extend(selection::missed_change(&scenes, &end));
         let deciding = selection::deciding(&scenes, focus, &end);
-        let result = selection::result(&deciding, focus, &end);
+        let result = selection::result(&deciding, losses, focus, &end);
         done.retain(|step| !step.action.is_wait());
         Ok(Self {
             system: Arc::new(System { steps: done, ..system }),

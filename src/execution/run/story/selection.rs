@@ -207,7 +207,22 @@ fn one_round(all: &[Scene], focus: &Focus) -> Vec<Scene> {
 /// What stays on the map: what was refused or lost, and the last delivery to each program of the
 /// question. The most important scene is first, because the map may lack room for the others.
 /// Nothing of it is red, because a right answer may be that a message is lost.
-pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Vec<Scene> {
+///
+/// `losses` are lost states and missed changes. They stand alone, because the deliveries after them
+/// have worked, and would look as if all were well.
+pub(super) fn result(
+    played: &[Scene],
+    mut losses: Vec<Scene>,
+    focus: &Focus,
+    snapshot: &Snapshot,
+) -> Vec<Scene> {
+    if !losses.is_empty() {
+        losses.truncate(MAX_RESULTS);
+        for loss in &mut losses {
+            loss.caption.tone = Tone::Ends;
+        }
+        return losses;
+    }
     let mut result = last_deliveries(played, focus);
     // If a program shows a wrong state at the end, the last delivery says so.
     let wrong = snapshot.lab.breaches.iter().find(|breach| breach.kind == BreachKind::Shows);
@@ -226,6 +241,30 @@ pub(super) fn result(played: &[Scene], focus: &Focus, snapshot: &Snapshot) -> Ve
     result
         .sort_by_key(|scene| (scene.caption.tone == Tone::Delivered, !scene.caption.is_duplicate));
     result
+}
+
+/// The first retained message that was not queued for a program, which has only received a later
+/// one on that topic. Its own scene is not a loss, because the next subscription could still bring it.
+pub(super) fn missed_change(all: &[Scene], end: &Snapshot) -> Option<Scene> {
+    for (index, scene) in all.iter().enumerate() {
+        let Some(Stop::Missed(name)) = &scene.caption.stop else { continue };
+        let mut deliveries = all[index..].iter().filter(|later| {
+            later.caption.tone == Tone::Delivered
+                && later.caption.place.id() == name
+                && later.topic() == scene.topic()
+        });
+        if scene.caption.tone == Tone::Waits
+            && deliveries.clone().next().is_some()
+            && !deliveries.any(|delivery| delivery.is_about(scene))
+        {
+            let mut missed = scene.clone();
+            missed.caption.words = format!(": missed by {}", names::part(&end.system, name));
+            "It was not queued, and a newer message replaced it as the retained one."
+                .clone_into(&mut missed.caption.why);
+            return Some(missed);
+        }
+    }
+    None
 }
 
 /// For each program of the question, its last duplicate, or else its last delivery.

@@ -26,7 +26,7 @@ const SUBJECTS: [(usize, &str, &str); 5] = [
 ];
 
 /// The terms of MQTT that each lesson teaches. Its title is meant to make curious, and seldom has them.
-const TERMS: [(&str, &str); 18] = [
+const TERMS: [(&str, &str); 19] = [
     ("first-message", "publish, subscribe"),
     ("topics", "wildcards"),
     ("last-will", "will message"),
@@ -45,6 +45,7 @@ const TERMS: [(&str, &str); 18] = [
     ("triangle", "loops"),
     ("renamed", "prefixes"),
     ("false-defaults", "restarts"),
+    ("restoring", "retain, session, disk"),
 ];
 
 #[derive(Debug, Default)]

@@ -135,6 +135,7 @@ impl Lab {
         let requests =
             controls::show_in(ui, "lesson", page.shrink2(margin), |ui| lesson.show(ui, &mut lab));
         overlay.hides_arrows = lesson.is_asking();
+        overlay.shows_settings = lesson.loaded.has_changes();
         overlay.scenes = lesson.scenes(cx);
         self.is_selection_new = false;
         for request in requests {
@@ -148,6 +149,7 @@ impl Lab {
                         None => self.ladder.hide_entry(),
                     }
                 }
+                PageRequest::ScrollMap(id) => self.map.scrolls_to = Some(id),
                 PageRequest::ShowEditor(solution) => {
                     self.tab = Tab::Files;
                     self.covers_map = true;

@@ -23,14 +23,14 @@ mod walkthrough;
 
 use std::sync::Arc;
 
-use egui::{Align, Color32, FontId, Label, Layout, ScrollArea, TextStyle, Ui};
+use egui::{Align, Color32, FontId, Key, Label, Layout, ScrollArea, TextStyle, Ui};
 use lucide_icons::Icon;
 use twinboard_configuration::conf::scenario::lesson::{Answer, Part, Solution, Task};
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
+use twinboard_configuration::system::{Command, NodeName};
 use twinboard_execution::run::lesson;
-use twinboard_execution::run::loaded_lesson::{LoadedLesson, focus};
+use twinboard_execution::run::loaded_lesson::{LoadedLesson, focus, play};
 use twinboard_execution::run::story::{Scene, Story};
 use twinboard_execution::world::Snapshot;
 
@@ -38,6 +38,7 @@ use self::answers::Tries;
 use self::playback::Playback;
 use self::text::show_text;
 use self::walkthrough::Walkthrough;
+use super::boards::keys::is_pressed;
 use super::context::outbox::Outbox;
 use super::style::theme;
 use super::style::tokens::{bold_family, space};
@@ -57,7 +58,7 @@ const SCROLL_FRAMES: u8 = 3;
 /// A lesson, and how far the learner has come.
 #[derive(Debug)]
 pub(crate) struct LessonPage {
-    /// The lesson with its files, and with the hint and the *What if…?* of each part (`extras`).
+    /// The lesson with its files, and with the hint, the change and the *What if…?* of each part (`extras`).
     pub loaded: Arc<LoadedLesson>,
     pub answers: Answers,
     /// Whether the control bar of the time is shown.
@@ -88,6 +89,10 @@ struct PageState {
     error: Option<String>,
     /// For how many frames the result is scrolled into view.
     scroll_frames: u8,
+    /// The broker or program whose setting the question changes.
+    changed_node: Option<NodeName>,
+    /// For how many frames the map scrolls to [`LessonPage::place_to_show`].
+    map_scroll_frames: u8,
 }
 
 /// A story, and the files of its system.
@@ -115,6 +120,8 @@ enum Purpose {
 pub(crate) enum PageRequest {
     /// Show the map, and select this trace entry among the packets.
     ShowMap(Option<u64>),
+    /// Scroll the map to the node or the cable with this id.
+    ScrollMap(String),
     /// Show the editor, at the place that the solution changes.
     ShowEditor(Solution),
     Finished,
@@ -186,10 +193,14 @@ impl LessonPage {
         ]);
         if !self.page.is_open {
             self.page.is_open = true;
-            self.open_page();
+            self.open_page(lab.files);
         }
         self.take_story(ui, lab.outbox);
         self.advance(ui, lab.outbox);
+        if self.page.map_scroll_frames > 0 {
+            self.page.map_scroll_frames -= 1;
+            self.requests.extend(self.place_to_show().map(PageRequest::ScrollMap));
+        }
         let area = ScrollArea::vertical()
             .id_salt(("lesson", self.answers.page, self.is_playing()))
             .animated(false)
@@ -229,6 +240,14 @@ impl LessonPage {
         }
     }
 
+    /// What a small map must have in view if the question changes a setting: the changed node, and
+    /// after the answer the place of the result.
+    fn place_to_show(&self) -> Option<String> {
+        let changed = self.page.changed_node.as_ref()?;
+        let result = self.page.run.as_ref().and_then(|run| run.story.result.first());
+        Some(result.map_or(changed.as_str(), |scene| scene.caption.place.id()).to_owned())
+    }
+
     fn task(&self) -> Option<&Task> {
         self.loaded.task(self.answers.page.checked_sub(1)?)
     }
@@ -239,22 +258,48 @@ impl LessonPage {
         self.answers.of(page, self.loaded.lesson.parts.get(page.checked_sub(1)?)?)
     }
 
-    /// Lets the map show the system before the question, or after it if it has an answer. A goal begins with a new system.
-    fn open_page(&mut self) {
+    /// Lets the map show the system before the question, or after it if it has an answer. A goal
+    /// begins with a new system. The page of all answers shows how the last task has ended.
+    fn open_page(&mut self, files: &mut Folder) {
         let loaded = Arc::clone(&self.loaded);
         let page = self.answers.page;
+        let opening = Purpose::Opening { is_answered: false };
+        if page > loaded.lesson.parts.len()
+            && let Some((task, solution)) = self.reached_last_goal()
+        {
+            return self.simulate(opening, solved_run(loaded, files.clone(), task, solution));
+        }
         let is_tried = self.tries().is_some_and(|tries| !tries.given.is_empty());
-        // How many parts are simulated. A question about another broker (`engine`) cannot be.
-        let parts = match self.task() {
+        let mut parts = page;
+        match self.task() {
             Some(Task { answer: Answer::Change(solution), .. }) => {
                 self.page.programs = task::programs_to_change(&loaded.folder, solution);
-                0
+                parts = 0;
+                self.simulate(opening, lesson_run(loaded, parts));
             }
-            Some(Task { engine: None, .. }) if is_tried => page,
-            _ => page.saturating_sub(1),
-        };
-        let is_answered = is_tried && parts == page;
-        self.simulate(Purpose::Opening { is_answered }, lesson_run(loaded, parts));
+            // A question about another broker (`engine`) cannot be simulated.
+            Some(Task { engine: None, .. }) if is_tried => {
+                self.simulate(Purpose::Opening { is_answered: true }, lesson_run(loaded, parts));
+            }
+            _ => self.simulate(opening, run_before(loaded, page)),
+        }
+        // The *Files* tab has the files of the system on the map.
+        if self.loaded.has_changes()
+            && let Ok(of_page) = self.loaded.files(parts)
+        {
+            *files = of_page;
+            self.page.changed_node = self.loaded.changed_node(parts);
+        }
+    }
+
+    /// The last task of the lesson and its solution, if it is a goal that the learner has reached.
+    fn reached_last_goal(&mut self) -> Option<(Task, Solution)> {
+        let parts = &self.loaded.lesson.parts;
+        let index = parts.iter().rposition(|part| part.task.is_some())?;
+        let task = self.loaded.task(index)?;
+        let Answer::Change(solution) = &task.answer else { return None };
+        let is_reached = self.answers.of(index + 1, &parts[index])?.is_right;
+        if is_reached { Some((task.clone(), solution.clone())) } else { None }
     }
 
     fn simulate(
@@ -329,6 +374,7 @@ impl LessonPage {
         }
         let over = self.page.playback.take_if(|playback| playback.is_over());
         let Some(Playback { story, .. }) = over else { return };
+        self.page.map_scroll_frames = SCROLL_FRAMES;
         let Some(run) = self.page.run.clone() else { return };
         if !Arc::ptr_eq(&story, &run.story) {
             // That was the story of *What if…?*, so the map returns to the end of the task's story.
@@ -416,7 +462,9 @@ fn show_playback_buttons(ui: &mut Ui, playback: &mut Playback) {
     if let Some(walkthrough) = &mut playback.walkthrough {
         ui.weak(walkthrough.position());
         let is_over = at_right(ui, |ui| {
-            let next = Button::primary("Next").icon(Icon::StepForward).of("packet").clicked(ui);
+            let button = Button::primary("Next").icon(Icon::StepForward).of("packet");
+            let next =
+                button.hint("Pass the next packet (N)").clicked(ui) || is_pressed(ui, Key::N);
             Button::quiet("Skip").clicked(ui) || next && !walkthrough.step()
         });
         if is_over {
@@ -446,7 +494,32 @@ fn at_right<T>(ui: &mut Ui, buttons: impl FnOnce(&mut Ui) -> T) -> T {
 /// Simulates the story of the last question among the first `parts` parts.
 async fn lesson_run(loaded: Arc<LoadedLesson>, parts: usize) -> Result<Run, String> {
     let story = Arc::new(loaded.story(parts).await?);
-    Ok(Run { story, files: Arc::new(loaded.folder.clone()) })
+    Ok(Run { story, files: Arc::new(loaded.files(parts)?) })
+}
+
+/// Simulates the system up to the beginning of a page.
+async fn run_before(loaded: Arc<LoadedLesson>, page: usize) -> Result<Run, String> {
+    let Some(part) = page.checked_sub(1) else { return lesson_run(loaded, 0).await };
+    let story = Arc::new(loaded.story_before(part).await?);
+    Ok(Run { story, files: Arc::new(loaded.files(page)?) })
+}
+
+/// Simulates a goal that was reached: with the learner's `files` if they still reach it, and
+/// otherwise with the lesson's solution. A learner's files are not saved between starts.
+async fn solved_run(
+    loaded: Arc<LoadedLesson>,
+    files: Folder,
+    task: Task,
+    solution: Solution,
+) -> Result<Run, String> {
+    if let Ok(story) = play(&files, &[&task]).await
+        && story.unmet.is_none()
+    {
+        return Ok(Run { story: Arc::new(story), files: Arc::new(files) });
+    }
+    let (files, task) = lesson::solved(&loaded.folder, &task, &solution)?;
+    let story = Arc::new(play(&files, &[&task]).await?);
+    Ok(Run { story, files: Arc::new(files) })
 }
 
 /// Repeats the question while its story plays.

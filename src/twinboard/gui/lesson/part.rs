@@ -60,13 +60,13 @@ impl LessonPage {
                 self.page.error = Some(why);
             }
         });
-        if is_explained {
-            show_text(ui, &part.explanation);
-        }
         if self.page.run.is_some() {
             for scene in lab.unplaced {
                 show_sentence(ui, scene, scene_text::tint(palette, scene.caption.tone).0);
             }
+        }
+        if is_explained {
+            show_text(ui, &part.explanation);
         }
         if let Some(stored) = self.tries() {
             *stored = tries;

@@ -11,7 +11,7 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::run::lesson;
 
 use crate::gui::app::test_app::DESKTOP;
-use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp};
+use crate::gui::app::test_app::{LAPTOP, PHONE, TestApp, scenarios};
 use crate::gui::fixtures::MemoryStorage;
 use crate::gui::texts::clients::OutsideClient;
 
@@ -455,4 +455,97 @@ fn a_mistake_in_a_file_is_shown_without_the_marks_of_a_terminal() {
     let text = text.expect("the mistake");
     assert!(text.contains("max_queued_messages"), "{text}");
     assert!(!text.contains('`') && !text.contains("help:"), "{text}");
+}
+
+#[test]
+fn the_key_n_steps_through_the_handshakes() {
+    let times = |step: fn(&mut TestApp)| {
+        let mut learner = at_part("four-packets", 2, LAPTOP);
+        learner.write("Your answer", "1");
+        learner.click("Answer");
+        let mut times = Vec::new();
+        while learner.find("Next packet").is_some() && times.len() < 20 {
+            times.push(learner.snapshot().now);
+            step(&mut learner);
+            learner.frames(4);
+        }
+        times
+    };
+    let by_button = times(|learner| learner.click("Next packet"));
+    assert!(by_button.len() > 1);
+    assert_eq!(times(|learner| learner.press(egui::Key::N)), by_button);
+}
+
+#[test]
+fn the_question_about_rumqttd_names_the_journal() {
+    let mut learner = at_part("four-packets", 3, DESKTOP);
+    learner.click("It was lost");
+    learner.expect(&["--engine rumqttd", "journal"]);
+}
+
+/// Takes `whose-in` up to its last page. The learner reaches the goal with this `rule`.
+fn at_the_end_of_whose_in(rule: &str) -> TestApp {
+    let mut learner = TestApp::playing("whose-in", LAPTOP);
+    learner.offer(scenarios());
+    learner.click_all(&["Next", "Yes", "Skip", "Next", "Board 2", "Skip", "Next", "Edit the file"]);
+    let folder = Folder::builtin_lesson("whose-in").expect("built in");
+    learner
+        .write("Text of board2.conf", &folder.files["board2.conf"].replace("sensors/# in", rule));
+    learner.click_all(&["Try it", "Skip", "Next"]);
+    learner.expect(&["Your turn: goal reached"]);
+    learner
+}
+
+#[test]
+fn the_last_page_shows_the_system_that_has_reached_the_goal() {
+    let mut learner = at_the_end_of_whose_in("+/+ both");
+    learner.expect(&["Anna received sensors/window"]);
+    assert!(learner.painted().contains(&"topic +/+ both 2"), "{:?}", learner.painted());
+
+    // The answers are saved, but not the learner's files.
+    let lab = &mut learner.harness.state_mut().lab;
+    let mut storage = MemoryStorage::default();
+    lab.note_answers();
+    lab.save(&mut storage);
+    let folder = Folder::builtin_lesson("whose-in").expect("built in");
+    let mut again = TestApp::playing_files(folder, LAPTOP, Some(&storage));
+    again.frames(4);
+    again.expect(&["Your turn: goal reached", "Anna received sensors/window"]);
+}
+
+#[test]
+fn each_part_about_restoring_shows_only_its_own_setting() {
+    let settings = ["Retain off", "Session off", "Disk off", "Trusts sensors/all"];
+    for size in [LAPTOP, PHONE, ENLARGED] {
+        for (part, setting) in (1..).zip(settings) {
+            let mut learner = at_part("restoring", part, size);
+            learner.frames(8);
+            let painted = learner.painted();
+            let shown: Vec<_> = settings.into_iter().filter(|it| painted.contains(it)).collect();
+            assert_eq!(shown, [setting], "{size}: {painted:?}");
+        }
+    }
+}
+
+#[test]
+fn a_phone_shows_the_lost_state_and_the_setting_that_has_lost_it() {
+    let mut learner = at_part("restoring", 3, PHONE);
+    learner.click_all(&["Only sensor 2", "Skip"]);
+    learner.frames(12);
+    let painted = learner.painted();
+    assert!(painted.contains(&"Disk off") && painted.contains(&"Sensor 5"), "{painted:?}");
+    assert!(painted.iter().any(|text| text.contains("The KO of sensor 5")), "{painted:?}");
+}
+
+#[test]
+fn the_files_are_those_of_the_part() {
+    let mut learner = at_part("restoring", 3, LAPTOP);
+    let has_disk = |learner: &mut TestApp| {
+        learner.click("Files");
+        let text = learner.target("Text of board2.conf").value().expect("a text");
+        text.contains("persistence true")
+    };
+    assert!(!has_disk(&mut learner));
+    learner.click("Back");
+    assert!(has_disk(&mut learner));
 }

@@ -50,6 +50,8 @@ pub(super) struct Abilities {
     pub can_edit: bool,
     /// Whether the user can let a test publisher publish.
     pub can_publish: bool,
+    /// Whether the user can read the values of switches that cannot be changed.
+    pub sees_settings: bool,
 }
 
 /// The inputs from which all cards of one frame are built.

@@ -31,6 +31,8 @@ pub(super) enum Line {
     State(Vec<String>, Level),
     /// A few words, and small tinted labels, each with a long and a short text.
     Badges(String, Vec<([String; 2], Level)>),
+    /// Badges for the settings of a node. A small card has them only if one is unusual.
+    Settings(Vec<([String; 2], Level)>),
     /// The numbers that have arrived.
     Strip(Vec<StripPart>),
     /// What a program received last; `None` before the first message. A click shows its path.
@@ -48,7 +50,14 @@ impl Line {
             }
             Self::Publisher(..) => look.sizes.target,
             Self::Numbers(..) if look.detail == Detail::Least => 0.0,
+            Self::Settings(badges)
+                if look.detail < Detail::Full
+                    && badges.iter().all(|(_, level)| *level == Level::Normal) =>
+            {
+                0.0
+            }
             Self::Numbers(..)
+            | Self::Settings(_)
             | Self::Received(_)
             | Self::State(..)
             | Self::Badges(..)
@@ -158,10 +167,12 @@ fn show_strip(canvas: &Canvas<'_>, room: Rect, parts: &[StripPart]) {
 }
 
 /// Shows `lead` and the badges, which have their short texts if the long ones do not all fit.
-fn show_badges(canvas: &Canvas<'_>, room: Rect, lead: &str, badges: &[([String; 2], Level)]) {
+fn show_badges(canvas: &Canvas<'_>, mut room: Rect, lead: &str, badges: &[([String; 2], Level)]) {
     let painter = canvas.ui.painter();
     let font = canvas.look.sizes.small_font();
-    let mut room = canvas.text(room, &[lead], font.clone(), canvas.palette.weak);
+    if !lead.is_empty() {
+        room = canvas.text(room, &[lead], font.clone(), canvas.palette.weak);
+    }
     let wordings = |length: usize| badges.iter().map(move |(texts, _)| &texts[length]);
     let width = |words: &String| {
         text::line(painter, words, font.clone(), f32::INFINITY).size().x + space::S
@@ -207,6 +218,7 @@ impl NodeCard {
                 );
             }
             Line::Badges(lead, badges) => show_badges(canvas, room, lead, badges),
+            Line::Settings(badges) => show_badges(canvas, room, "", badges),
             Line::Strip(parts) => show_strip(canvas, room, parts),
             Line::Command(words) => {
                 let font = egui::FontId::monospace(sizes.small_font().size);

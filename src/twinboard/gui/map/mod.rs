@@ -180,8 +180,11 @@ impl Map {
         // While a scene plays, messages are still on their way, so no sensor is marked as wrong.
         let is_playing = self.lesson.as_ref().is_some_and(LessonOverlay::is_playing);
         let accuracies = if is_playing { None } else { Some(cx.accuracies()) };
-        let abilities =
-            board::Abilities { can_edit: self.can_build, can_publish: !self.is_of_lesson() };
+        let abilities = board::Abilities {
+            can_edit: self.can_build,
+            can_publish: !self.is_of_lesson(),
+            sees_settings: self.lesson.as_ref().is_some_and(|lesson| lesson.shows_settings),
+        };
         let account = self.account.as_ref().unwrap_or(&cx.lab.account);
         let cards = Cards::new(cx, account, &self.traffic, accuracies, abilities);
         // The room for the buttons that start and stop the nodes of a cluster.

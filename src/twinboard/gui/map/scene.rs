@@ -25,6 +25,8 @@ pub(super) const LOST_AT: f32 = 0.4;
 pub(crate) struct LessonOverlay {
     /// Whether the arrows of the bridges are hidden, because they would give the answer away.
     pub hides_arrows: bool,
+    /// Whether the cards show their settings, because these differ from one question to the next.
+    pub shows_settings: bool,
     /// The scenes that a lesson shows in place of the packets, each with its progress from 0 to 1.
     /// The progress is `None` for a result, in which nothing moves.
     pub scenes: Vec<(Scene, Option<f32>)>,

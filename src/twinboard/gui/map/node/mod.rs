@@ -4,6 +4,7 @@
 mod in_diagram;
 mod paint;
 mod retained;
+mod settings;
 mod switches;
 mod tiles;
 
@@ -141,6 +142,9 @@ impl NodeCard {
         card.has_switches = sources.abilities.can_edit
             && !sources.are_tiles
             && sources.cx.system.find(&id).is_some_and(|node| !NodeSwitch::all_of(node).is_empty());
+        if sources.abilities.sees_settings {
+            card.add_settings(&sources.cx.system);
+        }
         let is_remote =
             matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
         if host.power && !is_remote {
