@@ -247,6 +247,13 @@ impl TestApp {
         self.frames(4);
     }
 
+    /// Clicks an element that may end the simulated system, which therefore gets no more requests.
+    #[track_caller]
+    pub(crate) fn click_last(&mut self, name: &str) {
+        self.controller = None;
+        self.click(name);
+    }
+
     #[track_caller]
     fn is_visible(&self, name: &str) -> bool {
         let place = self.place(name);

@@ -12,7 +12,9 @@ use twinboard_configuration::files::folder::Folder;
 
 use super::lessons::{LessonChoice, Lessons};
 use super::systems::{self, Systems};
-use crate::gui::widgets::dialog;
+use crate::gui::widgets::{IN_BROWSER, dialog};
+
+const DUAL_BOARD: &str = "dual-board";
 
 /// The scenarios that can be opened.
 #[derive(Clone)]
@@ -93,13 +95,13 @@ impl Chooser {
         self.scenarios.is_some()
     }
 
-    /// Remembers that a lesson was finished, and offers the others.
+    /// Remembers that a lesson was finished, and offers the next one.
     pub(crate) fn finish_lesson(&mut self, name: &str) {
         if let Some(scenarios) = &mut self.scenarios {
             (scenarios.finish_lesson)(name);
             scenarios.lessons_done.push(name.to_owned());
         }
-        self.open_lessons();
+        self.open_lessons(name);
     }
 
     pub(crate) fn open(&mut self) {
@@ -109,8 +111,9 @@ impl Chooser {
             .map(|scenarios| Systems::new(scenarios, &self.discarded, self.offers_engines));
     }
 
-    pub(crate) fn open_lessons(&mut self) {
-        self.lessons = Some(Lessons::default());
+    /// `running` is the name of the system or lesson that is open.
+    pub(crate) fn open_lessons(&mut self, running: &str) {
+        self.lessons = Some(Lessons::new(running));
     }
 
     /// Chooses a folder. If it cannot be opened, the dialog says why.
@@ -165,11 +168,18 @@ impl Chooser {
         let lessons = self.lessons.as_mut()?;
         let scenarios = self.scenarios.as_mut()?;
         let shown = dialog::show(ui, "Lessons", dialog::LARGE, |ui| lessons.show(ui, scenarios));
-        if shown.is_closed || matches!(shown.inner, Some(LessonChoice::BuiltIn(_))) {
+        let runs_dual_board = lessons.running == DUAL_BOARD;
+        let opens = matches!(shown.inner, Some(LessonChoice::BuiltIn(_) | LessonChoice::DualBoard));
+        if shown.is_closed || opens {
             self.lessons = None;
         }
         match shown.inner? {
             LessonChoice::BuiltIn(name) => return Some((name.to_owned(), Mode::Lesson)),
+            LessonChoice::DualBoard if runs_dual_board => {}
+            LessonChoice::DualBoard => {
+                let mode = if IN_BROWSER { Mode::Simulated } else { Mode::Real };
+                return Some((DUAL_BOARD.to_owned(), mode));
+            }
             LessonChoice::Added(name) => (scenarios.open_lesson)(&name),
             LessonChoice::Afresh => {
                 (scenarios.forget_lessons)();

@@ -1,6 +1,6 @@
-//! Shows the content of the dialog *Lessons*: the lessons by subject, with a mark at those that
-//! were finished and at the next one. The list has two halves, side by side, or one at a time on a
-//! phone. `chooser` opens the dialog, and acts on the choice.
+//! Shows the content of the dialog *Lessons*: the [`plan`], and the lessons by subject, with a
+//! mark at those that were finished and at the next one. The list has two halves, side by side, or
+//! one at a time on a phone. `chooser` opens the dialog, and acts on the choice.
 
 use egui::Ui;
 use lucide_icons::Icon;
@@ -8,6 +8,7 @@ use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 
 use super::chooser::Scenarios;
+use super::plan;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
 use crate::gui::widgets::button::{self, Button};
@@ -48,8 +49,10 @@ const TERMS: [(&str, &str); 19] = [
     ("restoring", "retain, session, disk"),
 ];
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Lessons {
+    /// The name of the system or lesson behind the dialog.
+    pub running: String,
     /// The half that a phone shows.
     half: usize,
 }
@@ -59,57 +62,99 @@ pub(super) enum LessonChoice {
     BuiltIn(&'static str),
     /// One that a teacher has added to the page.
     Added(String),
+    /// The dual board, for a step of the plan.
+    DualBoard,
     /// Forget all progress.
     Afresh,
 }
 
 impl Lessons {
+    pub(super) fn new(running: &str) -> Self {
+        Self { running: running.to_owned(), half: 0 }
+    }
+
     pub(super) fn show(&mut self, ui: &mut Ui, scenarios: &Scenarios) -> Option<LessonChoice> {
         let is_narrow = ui.available_width() < NARROW;
-        controls::remark(
-            ui,
-            "Predict what happens, watch it, and see why. Each takes about 5 minutes.",
-        );
-        if is_narrow {
-            ui.horizontal(|ui| button::choices(ui, &mut self.half, HALVES.into_iter().enumerate()));
-        }
-        let chosen = dialog::scrolled(ui, 1.0, |ui| {
+        let done = &scenarios.lessons_done;
+        let is_just_finished = done.last() == Some(&self.running);
+        let next_of_plan = if is_just_finished { plan::after(&self.running) } else { None };
+        controls::remark(ui, "Predict what happens, watch it, and see why. Most take 5 minutes.");
+        let footer_rows = if is_narrow && next_of_plan.is_some() { 2.5 } else { 1.0 };
+        let chosen = dialog::scrolled(ui, footer_rows, |ui| {
             let added = show_added(ui, &scenarios.added_lessons);
-            if is_narrow {
-                return show_half(ui, self.half, &scenarios.lessons_done).or(added);
+            if !is_narrow {
+                ui.spacing_mut().item_spacing.x = space::XL;
             }
-            ui.spacing_mut().item_spacing.x = space::XL;
+            let chosen = plan::show(ui, done).or(added);
+            ui.separator();
+            if is_narrow {
+                let halves = HALVES.into_iter().enumerate();
+                ui.horizontal(|ui| button::choices(ui, &mut self.half, halves));
+                return show_half(ui, self.half, done).or(chosen);
+            }
             ui.columns(HALVES.len(), |columns| {
                 let halves = columns.iter_mut().enumerate().map(|(half, ui)| {
                     ui.label(theme::bold(HALVES[half]).size(theme::sizes(ui).text + 1.0));
-                    show_half(ui, half, &scenarios.lessons_done)
+                    show_half(ui, half, done)
                 });
-                halves.fold(added, Option::or)
+                halves.fold(chosen, Option::or)
             })
         });
-        let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
-        let afresh = afresh.hint("Delete all answers on this device, for the next learner");
-        let in_footer = ui.horizontal(|ui| {
-            let mut clicked = None;
-            if let Some((number, name)) = next_lesson(&scenarios.lessons_done) {
-                let start = Button::primary(format!("Start lesson {number}")).icon(Icon::Play);
-                if start.clicked(ui) {
-                    clicked = Some(LessonChoice::BuiltIn(name));
-                }
-            }
-            if afresh.clicked(ui) {
-                clicked = Some(LessonChoice::Afresh);
-            }
-            clicked
-        });
-        in_footer.inner.or(chosen)
+        ui.horizontal_wrapped(|ui| show_footer(ui, done, next_of_plan)).inner.or(chosen)
     }
 }
 
-/// The number and the name of the first lesson that is not finished.
-fn next_lesson(done: &[String]) -> Option<(usize, &'static str)> {
-    let mut all = (1..).zip(builtin::LESSONS.iter().map(|(name, _)| *name));
-    all.find(|(_, name)| done.iter().all(|done| done != name))
+/// Offers the next lesson, and the step of the plan that follows the lesson just finished.
+fn show_footer(
+    ui: &mut Ui,
+    done: &[String],
+    next_of_plan: Option<plan::Activity>,
+) -> Option<LessonChoice> {
+    let mut clicked = None;
+    // A class that follows the plan is not sent back to the beginning of the list.
+    let next = if next_of_plan.is_some() { later_lesson(done) } else { next_lesson(done) };
+    if let Some(name) = next {
+        let (number, title) = number_and_title(name);
+        let start = Button::primary(format!("Start lesson {number}")).icon(Icon::Play);
+        if start.hint(title).clicked(ui) {
+            clicked = Some(LessonChoice::BuiltIn(name));
+        }
+    }
+    if let Some(activity) = next_of_plan {
+        let text = "Continue the plan";
+        let button = if next.is_some() { Button::new(text) } else { Button::primary(text) };
+        if button.icon(Icon::ArrowRight).hint(activity.title()).clicked(ui) {
+            clicked = Some(activity.choice());
+        }
+    }
+    let afresh = Button::quiet("Forget my progress").icon(Icon::Eraser);
+    if afresh.hint("Delete all answers on this device, for the next learner").clicked(ui) {
+        clicked = Some(LessonChoice::Afresh);
+    }
+    clicked
+}
+
+fn names() -> impl Iterator<Item = &'static str> {
+    builtin::LESSONS.iter().map(|(name, _)| *name)
+}
+
+/// The first unfinished lesson after the one that was finished last, which is the last of `done`.
+fn later_lesson(done: &[String]) -> Option<&'static str> {
+    let last = done.last()?;
+    names().skip_while(|name| name != last).find(|name| done.iter().all(|done| done != name))
+}
+
+/// The [`later_lesson`], or else the first lesson that is not finished.
+fn next_lesson(done: &[String]) -> Option<&'static str> {
+    later_lesson(done).or_else(|| names().find(|name| done.iter().all(|done| done != name)))
+}
+
+/// The number of a built-in lesson in the list, and its title.
+pub(super) fn number_and_title(name: &'static str) -> (usize, &'static str) {
+    let index = names().position(|other| other == name).expect("a built-in lesson");
+    let (_, files) = builtin::LESSONS[index];
+    let text = files.iter().find(|(file, _)| *file == LESSON_FILE).map(|(_, text)| *text);
+    (index + 1, text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name))
 }
 
 fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
@@ -129,11 +174,11 @@ fn show_added(ui: &mut Ui, names: &[String]) -> Option<LessonChoice> {
 /// one of each subject decides whether those that follow belong to this half.
 fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> {
     let is_done = |name: &str| done.iter().any(|done| done == name);
-    let next = next_lesson(done).map(|(_, name)| name);
+    let next = next_lesson(done);
     let mut chosen = None;
     let mut is_shown = false;
     ui.spacing_mut().item_spacing.y = 0.0;
-    for (number, (name, files)) in (1..).zip(builtin::LESSONS) {
+    for (name, _) in builtin::LESSONS {
         if let Some((subject_half, subject, _)) = SUBJECTS.iter().find(|(.., first)| first == name)
         {
             is_shown = *subject_half == half;
@@ -143,8 +188,7 @@ fn show_half(ui: &mut Ui, half: usize, done: &[String]) -> Option<LessonChoice> 
                 ui.add_space(space::XS);
             }
         }
-        let text = files.iter().find(|(file, _)| *file == LESSON_FILE).map(|(_, text)| *text);
-        let title = text.and_then(|text| text.lines().next()?.strip_prefix("# ")).unwrap_or(name);
+        let (number, title) = number_and_title(name);
         let terms = TERMS.iter().find(|(lesson, _)| lesson == name).map_or("", |(_, terms)| terms);
         let (icon, remark) = match (is_done(name), next == Some(name)) {
             (true, _) => (Icon::CircleCheck, "finished"),
@@ -166,8 +210,21 @@ mod tests {
 
     #[test]
     fn each_lesson_has_its_terms() {
-        let names: Vec<_> = builtin::LESSONS.iter().map(|(name, _)| *name).collect();
-        assert_eq!(names, TERMS.map(|(name, _)| name));
+        assert_eq!(names().collect::<Vec<_>>(), TERMS.map(|(name, _)| name));
+    }
+
+    #[test]
+    fn the_next_lesson_follows_the_one_that_was_finished_last() {
+        for (done, expected) in [
+            (&[][..], "first-message"),
+            (&["triangle", "whose-in"], "qos"),
+            (&["qos", "whose-in"], "retained"),
+            (&["first-message", "restoring"], "topics"),
+            (&["a lesson of the user"], "first-message"),
+        ] {
+            let done: Vec<_> = done.iter().map(ToString::to_string).collect();
+            assert_eq!(next_lesson(&done), Some(expected), "{done:?}");
+        }
     }
 
     #[test]

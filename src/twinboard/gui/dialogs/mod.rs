@@ -9,6 +9,7 @@ pub(super) mod export;
 mod folder_picker;
 pub(super) mod fresh_start;
 mod lessons;
+mod plan;
 pub(super) mod save_run;
 mod systems;
 pub(super) mod unclear_files;

@@ -413,7 +413,7 @@ impl Lab {
                 self.chooser.open();
             }
             Entry::Export => self.export.open(outbox),
-            Entry::Lessons => self.chooser.open_lessons(),
+            Entry::Lessons => self.chooser.open_lessons(&cx.system.name),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::UndoOrRedo(step) => self.step(ui, step, frame),
             Entry::Save(action) => self.editor.save(action),

@@ -514,6 +514,17 @@ fn the_last_page_shows_the_system_that_has_reached_the_goal() {
 }
 
 #[test]
+fn a_finished_lesson_offers_the_next_one_and_the_next_step_of_the_plan() {
+    for (button, opened) in [("Start lesson 12", "qos"), ("Continue the plan*", "restoring")] {
+        let mut learner = at_the_end_of_whose_in("sensors/# both");
+        let next = learner.offer(scenarios());
+        learner.click("Finish");
+        learner.click_last(button);
+        assert_eq!(next.get().map(|choice| &*choice.scenario), Some(opened));
+    }
+}
+
+#[test]
 fn each_part_about_restoring_shows_only_its_own_setting() {
     let settings = ["Retain off", "Session off", "Disk off", "Trusts sensors/all"];
     for size in [LAPTOP, PHONE, ENLARGED] {

@@ -59,6 +59,24 @@ fn a_laptop_shows_all_lessons_without_scrolling() {
     assert_eq!(chosen, lessons.last().map(|(name, _)| (*name, Mode::Lesson)));
 }
 
+#[test]
+fn each_step_of_the_plan_opens_its_lesson_or_the_dual_board() {
+    for (running, step, expected) in [
+        ("counting", 1, Some(("dual-board", Mode::Real))),
+        ("counting", 2, Some(("whose-in", Mode::Lesson))),
+        ("dual-board", 3, Some(("restoring", Mode::Lesson))),
+        // A dual board that is open goes on, with its states.
+        ("dual-board", 4, None),
+    ] {
+        let mut app = TestApp::playing(running, LAPTOP);
+        let next = app.offer(scenarios());
+        app.click("Lessons");
+        app.click_last(&format!("Step {step} of the plan*"));
+        assert_eq!(next.get().map(|choice| (&*choice.scenario, choice.mode)), expected);
+        assert!(app.find("Forget my progress").is_none(), "the dialog is closed");
+    }
+}
+
 /// One sample each of what *Reset* must restore: the files, the state and the layout.
 #[derive(Debug, PartialEq)]
 struct ShownState {
