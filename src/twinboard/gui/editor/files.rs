@@ -355,6 +355,11 @@ impl Files {
         Ok(true)
     }
 
+    /// The files to which [`Self::reset`] returns.
+    pub(crate) fn original(&self) -> Option<Folder> {
+        self.origin.original()
+    }
+
     /// Puts the draft away. Returns what the undo needs, and what becomes of the state.
     fn begin_reset(&mut self) -> (Kind, StateSwap) {
         self.resets += 1;

@@ -217,7 +217,7 @@ impl Lab {
         let FrameContext { cx, outbox, .. } = frame;
         self.map.has_windows = cx.system.windows && !frame.is_one_window;
         self.note_archive_of_reset(cx);
-        self.demos.advance(ui, frame);
+        self.demos.advance(ui, frame, self.editor.files());
         self.testing.advance(ui, frame);
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);

@@ -21,7 +21,7 @@ use twinboard_execution::world::stored_data::Unassigned;
 use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::Dismissed;
-use super::demo::DemoAction;
+use super::demo::{self, DemoAction};
 use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
@@ -432,6 +432,7 @@ impl Lab {
         };
         self.line
             .confirmation(ui, frame.outbox.sent(), next)
+            .or_else(|| self.demos.script_warning(snapshot))
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
             .or_else(|| self.line.mistake(snapshot).filter(|_| tells_mistakes))
@@ -582,6 +583,9 @@ impl Lab {
     }
 
     pub(super) fn play_demo(&mut self, frame: FrameContext<'_>) {
+        if let Some(why) = demo::obstacle(frame.cx) {
+            return self.command_failed(why);
+        }
         self.forget_old_reset(frame.cx);
         self.demos.play(frame);
         self.hints.are_done = true;

@@ -8,6 +8,7 @@
 mod account;
 mod agreement;
 mod controls;
+mod demo;
 mod devices;
 mod diagram;
 mod experiments;

@@ -365,3 +365,19 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
             && lab.app.shows_part("Your client in the place of Card 2 monitor is offline")
     });
 }
+
+#[test]
+fn the_demo_does_not_begin_while_a_client_has_the_place_of_a_program() {
+    let mut lab = LiveLab::start(&dual_board());
+    lab.wait_until(|lab| lab.app.verdict_level() == Level::Good && is_at_rest(&lab.snapshot));
+    let card2 = NodeName::new("card2_monitor");
+    let stop = Command::Node { node: card2.clone(), action: Action::Stop };
+    lab.world().commands.send(stop).expect("it runs");
+    lab.wait_until(|lab| lab.snapshot.program(&card2).is_some_and(|(_, it)| !it.run.is_alive()));
+    let _stream = connect_as_card_2(&lab, true);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
+
+    lab.app.click("Play demo");
+    assert_eq!(lab.app.take_commands(), []);
+    lab.app.expect(&["Your client has taken the place of Card 2 monitor"]);
+}
