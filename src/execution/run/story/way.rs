@@ -459,7 +459,13 @@ impl<'a> Way<'a> {
             }
         } else if caption.tone == Tone::Delivered {
             caption.why = self.sentence(subscriber, exception);
-            if exception.outcome() == Outcome::Missed {
+            if exception.outcome() != Outcome::Missed {
+                return position;
+            }
+            if let Some(viewer) = self.viewers.iter().find(|it| subscriber.is_program(&it.name)) {
+                let name = names::part(&self.snapshot().system, viewer.name.as_str());
+                caption.words = format!(": missed by {name}, but brought by another message");
+            } else {
                 caption.why.insert_str(0, "The state has arrived, but not each message. ");
             }
         }

@@ -237,7 +237,7 @@ fn miss_text(miss: Miss, broker: &str, via: &str) -> String {
         Miss::NoSubscription => format!("{via} had no subscription at {broker} at that time"),
         Miss::NotSubscribedAgain => format!("{via} had reconnected, and had not subscribed again"),
         Miss::NoPersistence => {
-            format!("{broker} saves nothing to disk, and lost the session of {via} when it ended")
+            format!("{broker} saved nothing to disk, and lost the session of {via} when it ended")
         }
         Miss::NotSavedYet => format!(
             "{broker} was killed or lost power before it had saved the session or the queue of \

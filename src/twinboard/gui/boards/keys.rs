@@ -5,7 +5,8 @@ use egui::{Event, Key, Ui};
 use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
-use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Fault, FaultKind};
 
 use crate::gui::context::outbox::{AppRequest, Outbox, Step};
 use crate::gui::widgets::dialog;
@@ -77,10 +78,27 @@ pub(crate) fn cut_or_mend(snapshot: &Snapshot, cable: &CableName, outbox: &Outbo
     let mut views =
         snapshot.cables.iter().filter(|view| both.iter().flatten().any(|name| *name == view.name));
     let is_whole = views.all(|view| view.state == CableState::Whole);
-    let command = if is_whole { CableCommand::cut() } else { CableCommand::Mend };
     for cable in both.into_iter().flatten() {
-        outbox.send(Command::Cable { cable, command: command.clone() });
+        let commands = if is_whole { vec![CableCommand::cut()] } else { mend(snapshot, &cable) };
+        for command in commands {
+            outbox.send(Command::Cable { cable: cable.clone(), command });
+        }
     }
+}
+
+/// The commands that mend a cable, and leave its slow motion on. [`CableCommand::Mend`] alone would
+/// end that, too.
+fn mend(snapshot: &Snapshot, cable: &CableName) -> Vec<CableCommand> {
+    let view = snapshot.cables.iter().find(|view| view.name == *cable);
+    let Some(view) = view.filter(|view| view.is_in_slow_motion()) else {
+        return vec![CableCommand::Mend];
+    };
+    // Only `Mend` tells the loop protection that its cut has ended.
+    if snapshot.lab.loop_cuts.contains_key(cable) {
+        return vec![CableCommand::Mend, CableCommand::Set(Fault::both(Hold::SLOW_MOTION))];
+    }
+    let others = view.faults.iter().filter(|fault| !matches!(fault.kind, FaultKind::Hold(_)));
+    others.map(|fault| CableCommand::Clear(fault.kind.name().to_owned())).collect()
 }
 
 /// The command for a number key: a click on the sensor that has this number as its name. Sensors with other names count

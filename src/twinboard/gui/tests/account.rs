@@ -347,7 +347,7 @@ fn each_missed_message_has_the_cause_of_the_report() {
     let no_disk = ("persistence true", "persistence false");
     for (changes, cause) in [
         (&[CLEAN_BRIDGE, no_disk][..], "was disconnected, and had a clean session"),
-        (&[no_disk], "saves nothing to disk"),
+        (&[no_disk], "saved nothing to disk"),
     ] {
         let mut lab = SimLab::of(&changed("counting", changes));
         publish(lab.cut("bridge_to_broker2"), 3).act("board1", Action::Restart);

@@ -607,3 +607,68 @@ fn a_laptop_has_room_for_six_rows_of_packets_without_those_of_the_bridge_itself(
     app.click("Pings, logs");
     assert!(app.shows_part("/state"));
 }
+
+#[test]
+fn slow_motion_goes_on_after_cut_and_mend() {
+    let mut app = dual_board(2, "native");
+    app.click_all(&["Next packet", "Cut cable *"]);
+    wait(&mut app, 1);
+    let asks_for_mend = app.shows_part("Click \"Mend\"");
+    app.click("Mend cable *");
+    wait(&mut app, 7);
+    assert_eq!(waiting(&app).as_deref(), Some("PUBLISH"));
+    assert!(asks_for_mend && !app.shows_part("Click \"Mend\""));
+    assert_eq!(finish(&mut app), 4);
+    app.expect(&["Sensor 2 → KO. Handshake", "Card 2 monitor got it once."]);
+}
+
+#[test]
+fn a_retained_copy_besides_the_message_has_its_reason() {
+    let mut app = dual_board(2, "mosquitto");
+    app.click_all(&["Next packet", "Break here"]);
+    finish(&mut app);
+    app.expect(&["got it once, and a retained copy once", "The retained copy came because"]);
+}
+
+/// What stands below the diagram.
+fn result(app: &TestApp) -> String {
+    let mut names = app.names().into_iter();
+    names.find(|name| name.contains(" got it ") || name.contains(" get it")).expect("a result")
+}
+
+#[test]
+fn a_change_of_qos_leaves_a_finished_diagram_as_it_is() {
+    for engine in ["native", "mosquitto"] {
+        let mut app = simulated(files(Example::DualBoard, 2, false), engine);
+        // After a switch, a simulated run takes each edit as real time does: from its time on.
+        app.click("Persistent session of Global display");
+        wait(&mut app, 2);
+        app.click_all(&[SLOW_MOTION, "Click sensor 2 of *"]);
+        finish(&mut app);
+        let before = result(&app);
+        app.click("QoS 1 for sensors/card1*");
+        wait(&mut app, 8);
+        assert_eq!(result(&app), before, "{engine}");
+    }
+}
+
+#[test]
+fn the_label_and_the_diagram_agree_on_a_queue_that_the_disk_switch_discards() {
+    let mut app = simulated(files(Example::DualBoard, 2, false), "native");
+    for name in [
+        SLOW_MOTION,
+        "Stop Card 2 monitor on the map",
+        "Click sensor 2 of *",
+        "Disk of Board 2's broker",
+        "Start Card 2 monitor on the map",
+    ] {
+        app.click(name);
+        finish(&mut app);
+    }
+    app.expect(&[
+        "Card 2 monitor did not get it.",
+        "Sensor 2 = KO: missed by Card 2 monitor, but brought by another message",
+    ]);
+    app.click("Undo*");
+    assert!(result(&app).contains("saved nothing to disk"), "{}", result(&app));
+}

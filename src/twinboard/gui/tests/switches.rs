@@ -466,3 +466,19 @@ fn a_click_on_the_header_names_the_switch_that_has_lost_a_state() {
     click_slowly(&mut app, &["Sensor 5 has lost its KO"]);
     app.expect(&["\"Retain\""]);
 }
+
+#[test]
+fn a_queue_that_is_lost_with_a_disk_has_its_cause_once_for_all_subscribers() {
+    let mut folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    folder.set_switch("board2", NodeSwitch::Disk(false)).expect("a broker");
+    let mut lab = SimLab::of(&folder);
+    lab.act(CARD2, Action::Stop);
+    let first = lab.snapshot().entries.last_number();
+    let snapshot = lab.click(CARD1, 2).act("board2", Action::Kill).snapshot();
+    let all =
+        Reader::of_cables([CableName::new("bridge_to_broker1")].into(), first).read(&snapshot);
+    let mut told = all[0].explain(&snapshot, &all);
+    told.later_causes.push(told.later_causes[0].clone());
+    let reason = handshake_text::reason(&snapshot.system, &all[0], &told);
+    assert_eq!(reason.matches("nothing to disk").count(), 1, "{reason}");
+}

@@ -236,6 +236,19 @@ pub(crate) fn outcome(
     (sentences.join(" "), level)
 }
 
+/// Why subscribers lack a message that their broker has. A miss with one cause for all is told once.
+fn later_causes(system: &System, causes: &[(SubscriberName, HopCause)]) -> Vec<String> {
+    if let [(_, first), others @ ..] = causes
+        && !others.is_empty()
+        && matches!(first.reason, Reason::Miss(_))
+        && others.iter().all(|(_, cause)| cause == first)
+    {
+        return vec![first.about("each of them")];
+    }
+    let named = causes.iter().take(MAX_NAMES);
+    named.map(|(name, cause)| later_cause(system, name, cause)).collect()
+}
+
 /// Why a subscriber lacks a message that its broker has.
 fn later_cause(system: &System, name: &SubscriberName, cause: &HopCause) -> String {
     let words = cause.about(&name.to_string());
@@ -274,8 +287,7 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
     let [sender, receiver] = ends(system, &handshake.first);
     let qos = handshake.publish.qos;
     if !told.later_causes.is_empty() {
-        let causes = told.later_causes.iter().map(|(name, cause)| later_cause(system, name, cause));
-        let causes: Vec<_> = causes.take(MAX_NAMES).collect();
+        let causes = later_causes(system, &told.later_causes);
         let text = format!("It has reached {receiver}. After that: {}.", causes.join("; "));
         return visible(names::unquoted(system, &text));
     }
@@ -335,7 +347,14 @@ pub(crate) fn reason(system: &System, handshake: &Handshake, told: &Explanation)
         }
         Summary::Refused => format!("{receiver} has not accepted the message."),
     };
-    if told.is_copy_pending { reason + " A retained copy of it is on its way." } else { reason }
+    let has_extra_copy = told.receipts.iter().any(|(_, it)| it.live > 0 && it.retained > 0);
+    if told.is_copy_pending {
+        reason + " A retained copy of it is on its way."
+    } else if has_extra_copy && !handshake.is_retained_copy() {
+        reason + " The retained copy came because the bridge has reconnected. No QoS forbids that."
+    } else {
+        reason
+    }
 }
 
 /// What the packets of a QoS are for.

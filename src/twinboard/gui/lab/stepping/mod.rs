@@ -7,7 +7,7 @@ use egui::{Context, Ui};
 use lucide_icons::Icon;
 use twinboard_execution::trace::Endpoint;
 use twinboard_execution::world::Snapshot;
-use twinboard_execution::world::snapshot::CableView;
+use twinboard_execution::world::snapshot::{CableState, CableView};
 
 use super::notice::Notice;
 use super::notice_line::Action;
@@ -24,6 +24,10 @@ pub(super) enum StepAction {
     PlayOrPause,
     /// Switches the *Packets* tab between the diagram and its rows.
     ShowRows(bool),
+}
+
+fn is_cut_in_slow_motion(cable: &CableView) -> bool {
+    cable.is_in_slow_motion() && cable.state != CableState::Whole
 }
 
 impl Lab {
@@ -92,6 +96,8 @@ impl Lab {
                 format!("Then another handshake, {}:", next.kind)
             };
             Notice::new(Level::Normal, text).titled(title)
+        } else if snapshot.cables.iter().any(is_cut_in_slow_motion) {
+            Notice::new(Level::Normal, "The cable is cut. Click \"Mend\", and slow motion goes on.")
         } else if slow.shown().filter(|shown| shown.is_open())?.is_interrupted() {
             Notice::new(Level::Normal, "Waiting for a new connection…")
         } else {

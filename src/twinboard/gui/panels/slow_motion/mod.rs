@@ -8,7 +8,7 @@
 mod release;
 mod view;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -52,6 +52,11 @@ pub(crate) struct SlowMotion {
     shown: Option<HandshakeKey>,
     /// What the diagram says. It is made again for each snapshot.
     told: Option<(HandshakeKey, Explanation)>,
+    /// What the diagrams said that were finished before an edit. An edit restarts a bridge, whose
+    /// retained copies would otherwise change their results.
+    before_edit: BTreeMap<HandshakeKey, Explanation>,
+    /// The snapshot from which the handshakes were last read.
+    source: Option<Arc<Snapshot>>,
     /// How many requests the windows had sent when the user last acted on the shown handshake.
     shown_after: u64,
     /// Whether the user has published the shown message, chosen it, or stepped through it. Other
@@ -159,6 +164,11 @@ impl SlowMotion {
         if self.under_way.as_ref().is_some_and(|release| release.has_left(snapshot)) {
             return false;
         }
+        if let Some(last) = self.source.replace(Arc::clone(snapshot))
+            && !Arc::ptr_eq(&last.system, &snapshot.system)
+        {
+            self.keep_finished_diagrams(&last);
+        }
         let reader = self.reader.get_or_insert_with(|| {
             let since = first_held_entry(&snapshot.entries, &cables);
             Reader::of_cables(cables, since)
@@ -176,6 +186,19 @@ impl SlowMotion {
         self.next = self.find_next(snapshot, has_unexplained);
         self.next_follower = self.find_next_follower(snapshot, has_unexplained);
         has_turned
+    }
+
+    /// Keeps the results of the messages that all subscribers had got in the last snapshot before an edit.
+    fn keep_finished_diagrams(&mut self, last: &Snapshot) {
+        self.before_edit.retain(|key, _| self.stepped.iter().any(|it| it.key == *key));
+        for handshake in self.stepped.iter().filter(|handshake| !handshake.is_open()) {
+            let told = handshake.explain(last, &self.followers);
+            if !told.is_copy_pending
+                && told.receipts.iter().all(|(_, it)| it.live + it.retained > 0)
+            {
+                self.before_edit.entry(handshake.key).or_insert(told);
+            }
+        }
     }
 
     fn passes_followers(&self, snapshot: &Snapshot, cable: &CableName) -> bool {

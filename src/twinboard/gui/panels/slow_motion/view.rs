@@ -47,6 +47,7 @@ impl SlowMotion {
             self.told = Some((handshake.key, handshake.explain(snapshot, &self.followers)));
         }
         let (Some(handshake), Some((_, told))) = (self.drawn(), &self.told) else { return };
+        let told = self.before_edit.get(&handshake.key).unwrap_or(told);
         let current = told.steps.iter().position(|step| matches!(step.passage, Passage::Held(_)));
         let system = &snapshot.system;
         HandshakeDiagram { system, handshake, told, current, is_mirrored, is_large }.show(ui);

@@ -163,7 +163,7 @@ impl Cell {
         }
         match self.failure {
             _ if self.is_clean => causes.push("clean session"),
-            Failure::RestartWithoutDisk => causes.push("saves nothing to disk"),
+            Failure::RestartWithoutDisk => causes.push("saved nothing to disk"),
             Failure::FullQueue => causes.push(" full"),
             Failure::BreakAt(_) => causes.push("during the handshake"),
             Failure::None | Failure::Cut | Failure::StoppedSubscriber => {}
