@@ -39,7 +39,7 @@ pub struct ActionText<'a> {
     pub subject: &'a str,
     /// For a line of the trace: "kill".
     pub short: String,
-    /// For the Lab: "killed by hand, without a clean shutdown".
+    /// For the Lab: "killed, without a clean shutdown".
     pub long: String,
     /// For the timeline of a report: the lane, and the text in it.
     pub mark: (String, String),
@@ -59,8 +59,8 @@ impl Event {
                 text(board.as_str(), "power off", Breaks, Level::Bad)
             }
             Self::Disk { board, fault } => of_disk(board.as_str(), *fault),
-            Self::Node { node, action } => by_hand(node.as_str(), *action),
-            Self::Bridge { bridge, action } => by_hand(bridge.as_str(), *action),
+            Self::Node { node, action } => of_node(node.as_str(), *action),
+            Self::Bridge { bridge, action } => of_node(bridge.as_str(), *action),
             _ => return None,
         })
     }
@@ -119,14 +119,15 @@ fn of_disk(board: &str, fault: Option<DiskFault>) -> ActionText<'_> {
     words
 }
 
-fn by_hand(subject: &str, action: Action) -> ActionText<'_> {
+/// The words do not say who has done it, because scripts and edits record the same events as clicks.
+fn of_node(subject: &str, action: Action) -> ActionText<'_> {
     let (long, effect) = match action {
-        Action::Start => ("started by hand", MarkEffect::Heals),
-        Action::Stop => ("stopped by hand", MarkEffect::Breaks),
-        Action::Restart => ("restarted by hand", MarkEffect::Moment),
-        Action::Kill => ("killed by hand, without a clean shutdown", MarkEffect::Breaks),
-        Action::Freeze => ("frozen by hand", MarkEffect::Breaks),
-        Action::Thaw => ("thawed by hand", MarkEffect::Heals),
+        Action::Start => ("started", MarkEffect::Heals),
+        Action::Stop => ("stopped", MarkEffect::Breaks),
+        Action::Restart => ("restarted", MarkEffect::Moment),
+        Action::Kill => ("killed, without a clean shutdown", MarkEffect::Breaks),
+        Action::Freeze => ("frozen", MarkEffect::Breaks),
+        Action::Thaw => ("thawed", MarkEffect::Heals),
     };
     ActionText { long: long.to_owned(), ..text(subject, &action.to_string(), effect, Level::Warn) }
 }

@@ -71,12 +71,29 @@ fn changed_parts(old: &Table, new: &Table, lists: &[&str]) -> Vec<String> {
         if keys.remove("every") {
             keys.insert("interval");
         }
+        for key in keys.clone() {
+            if let Some(position) = part.get(key).and_then(|value| switch_position(key, value)) {
+                edits.push(format!("{position} on {name}"));
+                keys.remove(key);
+            }
+        }
         if !keys.is_empty() {
             edits.push(format!("{name} has changed its {}", joined(keys, "and")));
         }
     }
     edits.extend(old_parts.values().map(|(name, _)| format!("{name} is removed")));
     [added, edits].concat()
+}
+
+/// The value of a key as the window shows it, if that key has a switch there.
+fn switch_position(key: &str, value: &Value) -> Option<String> {
+    let position = |is_on: bool| if is_on { "on" } else { "off" };
+    Some(match key {
+        "qos" => format!("\"QoS\" is {}", value.as_integer()?),
+        "retain" => format!("\"Retain\" is {}", position(value.as_bool()?)),
+        "clean_session" => format!("\"Persistent session\" is {}", position(!value.as_bool()?)),
+        _ => return None,
+    })
 }
 
 /// A preset as the kind `sensors`, because writing out its defaults is not an edit of the user.
@@ -173,6 +190,13 @@ mod tests {
             ("a.conf", "", "topic \u{1b}", r#"a.conf has "topic \u{1b}""#),
             ("users", "ann:a", "ann:b", "users is changed"),
             (SCENARIO_FILE, &program(""), &program("password = 'a'"), "p has changed its password"),
+            (SCENARIO_FILE, &program(""), &program("retain = false"), "\"Retain\" is off on p"),
+            (
+                SCENARIO_FILE,
+                &program(""),
+                &program("qos = 0\nclean_session = true"),
+                r#""Persistent session" is off on p; "QoS" is 0 on p"#,
+            ),
             (SCENARIO_FILE, &program(""), door, "the sensor \"door\" is added"),
             (
                 SCENARIO_FILE,

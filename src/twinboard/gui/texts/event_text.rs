@@ -450,12 +450,12 @@ mod tests {
         check(&power("board2", false), "Board 2: power off", Level::Bad);
         check(&power("elsewhere", true), "elsewhere: power on", Level::Good);
         for (action, expected) in [
-            (Action::Start, "x: started by hand"),
-            (Action::Stop, "x: stopped by hand"),
-            (Action::Restart, "x: restarted by hand"),
-            (Action::Kill, "x: killed by hand, without a clean shutdown"),
-            (Action::Freeze, "x: frozen by hand"),
-            (Action::Thaw, "x: thawed by hand"),
+            (Action::Start, "x: started"),
+            (Action::Stop, "x: stopped"),
+            (Action::Restart, "x: restarted"),
+            (Action::Kill, "x: killed, without a clean shutdown"),
+            (Action::Freeze, "x: frozen"),
+            (Action::Thaw, "x: thawed"),
         ] {
             check(&Event::Node { node: NodeName::new("x"), action }, expected, Level::Warn);
         }
