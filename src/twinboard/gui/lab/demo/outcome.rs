@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::scenario::{StepAction, StepTarget};
-use twinboard_configuration::system::{NodeName, Role, System};
+use twinboard_configuration::system::{Node, NodeName, Role, System};
 use twinboard_execution::run::script::{Script, ScriptAction};
 use twinboard_execution::run::slices::end_slice;
 use twinboard_execution::verdict::account::{self, HopCause, Reason, Via, Wait};
@@ -80,7 +80,7 @@ impl Outcome {
             return;
         };
         let name = NodeName::new(board);
-        let broker = before.system.find(&name).and_then(|node| node.as_broker());
+        let broker = before.system.find(&name).and_then(Node::as_broker);
         if broker.is_some_and(|broker| !broker.settings.persistence) {
             self.started_without_disk.insert(name);
         }
