@@ -91,7 +91,7 @@ impl Demos {
     /// Lets the demo go on. `files` are those of the editor.
     pub(super) fn advance(&mut self, ui: &Ui, frame: FrameContext<'_>, files: Option<&Files>) {
         let FrameContext { cx, outbox, .. } = frame;
-        if self.demo.is_some() || plays_script(cx) {
+        if self.demo.is_some() || plays_script(cx) || self.rehearsal.is_running() {
             self.rehearsal.follow(ui.ctx(), &cx.system, || files?.original());
         }
         // A simulated run that has a script plays it by itself after a fresh start.
