@@ -14,7 +14,9 @@ use serde::de::{
     VariantAccess, Visitor,
 };
 use serde::{Deserialize, Serialize};
+use twinboard_messaging::mqtt::packet::Publish;
 
+use super::PacketEvent;
 use super::event::Event;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -26,6 +28,21 @@ pub struct Entry {
     /// What happened.
     #[serde(flatten)]
     pub event: Event,
+}
+
+impl Entry {
+    pub(crate) fn packet_event(&self) -> Option<&PacketEvent> {
+        match &self.event {
+            Event::Packet(event) => Some(event),
+            _ => None,
+        }
+    }
+
+    /// The PUBLISH in this entry, if it has one.
+    pub(crate) fn publish(&self) -> Option<(&PacketEvent, &Publish)> {
+        let event = self.packet_event()?;
+        Some((event, event.publish()?))
+    }
 }
 
 /// Receives every new entry. It is called inside the world, so it must not block.

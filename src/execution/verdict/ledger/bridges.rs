@@ -5,8 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinboard_messaging::mqtt::ClientId;
-
 use super::SessionKey;
 use crate::trace::{BridgeFacts, Endpoint};
 
@@ -20,10 +18,6 @@ pub(super) struct Bridges {
     by_session: BTreeMap<SessionKey, Vec<usize>>,
     /// The indexes in `all` of the bridges that begin or end at each broker.
     by_broker: BTreeMap<Endpoint, Vec<usize>>,
-    /// The brokers that have a bridge in their config file.
-    pub(super) locals: BTreeSet<Endpoint>,
-    /// The brokers to which bridges connect, with the sessions that these have there.
-    pub(super) remotes: BTreeMap<Endpoint, Vec<ClientId>>,
 }
 
 impl Bridges {
@@ -37,12 +31,6 @@ impl Bridges {
             for session in [bridge.local_key(), bridge.remote_key()] {
                 bridges.by_session.entry(session).or_default().push(index);
             }
-            bridges.locals.insert(bridge.local.clone());
-            bridges
-                .remotes
-                .entry(bridge.remote.clone())
-                .or_default()
-                .push(bridge.remote_session.clone());
         }
         Self { all, configured, ..bridges }
     }
@@ -52,7 +40,14 @@ impl Bridges {
         self.by_session.get(session).into_iter().flatten().map(|index| &self.all[*index])
     }
 
-    /// The bridges that begin or end at a broker. One at a later address comes a second time, with its first.
+    /// The bridges that begin or end at a broker now.
+    pub(super) fn touching(&self, broker: &Endpoint) -> impl Iterator<Item = &BridgeFacts> {
+        let bridges =
+            self.by_broker.get(broker).into_iter().flatten().map(|index| &self.all[*index]);
+        bridges.filter(move |bridge| [&bridge.local, &bridge.remote].contains(&broker))
+    }
+
+    /// The same, and a bridge at a later address once more, with its first.
     pub(super) fn at(&self, broker: &Endpoint) -> Vec<&BridgeFacts> {
         let indexes = self.by_broker.get(broker).into_iter().flatten();
         let both = indexes.flat_map(|index| [&self.all[*index], &self.configured[*index]]);

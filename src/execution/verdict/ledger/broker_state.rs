@@ -11,6 +11,7 @@ use bytes::Bytes;
 use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::mqtt::{ClientId, Topic};
 
+use super::Message;
 use super::session::{Content, Session};
 
 /// Above this number of wills, those of ended connections may be forgotten.
@@ -65,14 +66,18 @@ impl BrokerState {
         self.wills.keys().any(|(will_topic, _)| will_topic == topic)
     }
 
-    /// Subtracts from `publish_counts` the messages that the broker has refused, or that the ledger
-    /// forgets.
-    pub(super) fn uncount(&mut self, content: &Content, messages: usize) {
-        if let Some(count) = self.publish_counts.get_mut(content) {
-            *count = count.saturating_sub(messages);
+    /// Takes a message out of `publish_counts`, and out of those that await a number. The broker
+    /// has refused it, or the ledger forgets it.
+    pub(super) fn uncount(&mut self, message: &Message) {
+        let content = message.content();
+        if let Some(count) = self.publish_counts.get_mut(&content) {
+            *count = count.saturating_sub(message.passed_on);
             if *count == 0 {
-                self.publish_counts.remove(content);
+                self.publish_counts.remove(&content);
             }
+        }
+        if let Some(session) = self.sessions.get_mut(&message.publisher.client) {
+            session.unnumbered.pop_front_if(|first| *first == message.key);
         }
     }
 

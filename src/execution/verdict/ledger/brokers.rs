@@ -9,8 +9,8 @@ use twinboard_messaging::broker::acl::{Acl, Action};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
 
+use super::filter_index::FilterIndex;
 use super::session::{Content, Subscription};
-use super::subscribers::Subscribers;
 use super::{BrokerState, Session, SessionKey};
 use crate::trace::Endpoint;
 
@@ -21,7 +21,7 @@ const MAX_WILL_OWNERS: usize = 10_000;
 pub(super) struct Brokers {
     states: BTreeMap<Endpoint, BrokerState>,
     /// Copies of the ledger share the index of a broker until a client subscribes there.
-    subscribers: BTreeMap<Endpoint, Arc<Subscribers>>,
+    subscribers: BTreeMap<Endpoint, Arc<FilterIndex<ClientId>>>,
     access_lists: BTreeMap<Endpoint, Acl>,
     /// The packet ids of QoS 2 messages that a broker has forwarded before the trace began, or
     /// before their senders lost their state. The broker takes the next PUBLISH with such an id for
@@ -32,6 +32,10 @@ pub(super) struct Brokers {
     unused_sessions: BTreeSet<SessionKey>,
     /// The last two wills of each client, the newer one first. A takeover publishes the older one.
     wills: BTreeMap<SessionKey, Vec<Content>>,
+}
+
+fn index_of(broker: &BrokerState) -> FilterIndex<ClientId> {
+    FilterIndex::of(broker.sessions.iter().map(|(client, it)| (client.clone(), it.filters())))
 }
 
 impl Brokers {
@@ -94,14 +98,14 @@ impl Brokers {
         if self.session(key).subscriptions.insert(filter.clone(), subscription).is_none() {
             let subscribers =
                 Arc::make_mut(self.subscribers.entry(key.broker.clone()).or_default());
-            subscribers.add(&key.client, filter, &self.states[&key.broker].sessions);
+            subscribers.add(key.client.clone(), filter, || index_of(&self.states[&key.broker]));
         }
     }
 
     /// Builds the indexes of subscribers anew, after the rules of bridges have changed.
     pub(super) fn index_subscribers(&mut self) {
         for (broker, state) in &self.states {
-            self.subscribers.insert(broker.clone(), Arc::new(Subscribers::of(&state.sessions)));
+            self.subscribers.insert(broker.clone(), Arc::new(index_of(state)));
         }
     }
 

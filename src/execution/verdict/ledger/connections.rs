@@ -13,7 +13,7 @@ use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::broker::peer;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{ConnAck, Connect, Notice};
-use twinboard_messaging::mqtt::{ClientId, Packet, QoS, Reason};
+use twinboard_messaging::mqtt::{Packet, QoS, Reason};
 use twinboard_messaging::program::fence::is_internal;
 
 use super::Ledger;
@@ -21,7 +21,7 @@ use super::journey_log::Recorder;
 use super::message::DeliveryProgress;
 use super::outgoing::PublishPacket;
 use super::session::{Content, DeliveryKey, Session};
-use crate::trace::{BridgeFacts, Connection, Endpoint, Entry, Event, PacketEvent};
+use crate::trace::{Connection, Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::causes::Cause;
 use crate::verdict::journey::Loss;
 use crate::verdict::quirks::Quirk;
@@ -244,9 +244,7 @@ impl Ledger {
         if let Some(session) = self.brokers.find_session_mut(key) {
             session.unnumbered.clear();
         }
-        let old = self
-            .find_session(key)
-            .and_then(|session| self.tracker().connection(session.connection?));
+        let old = self.connection_of(key);
         let SessionKey { broker, client } = key;
         let is_same_connect = old.is_some_and(|old| *old.connect == *connect);
         // A program or a bridge of the system may replace its own connection.
@@ -456,9 +454,8 @@ impl Ledger {
         for delivery in open.map(|(delivery, _)| delivery).collect::<Vec<_>>() {
             self.end_delivery(key, delivery, DeliveryProgress::SessionEnded, Loss::SessionEnded);
             // It is not owed again if the broker reads its message only now.
-            let (message, index) = delivery;
-            if let Some(message) = self.messages.get_mut(message) {
-                message.deliveries[index].owed = false;
+            if let Some(delivery) = self.messages.delivery_mut(delivery) {
+                delivery.owed = false;
             }
         }
     }
@@ -478,28 +475,23 @@ impl Ledger {
     }
 
     /// Records a native broker's event that a session has expired.
-    pub(super) fn session_expired(
-        &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        entry: &Arc<Entry>,
-    ) {
-        let key = SessionKey { broker: broker.clone(), client: client.clone() };
-        let (saw_all, owed) = (self.saw_all_packets(), self.open_deliveries(&key).count());
-        let session = self.session(&key);
+    pub(super) fn session_expired(&mut self, key: &SessionKey, entry: &Arc<Entry>) {
+        let (saw_all, owed) = (self.saw_all_packets(), self.open_deliveries(key).count());
+        let session = self.session(key);
         let may_expire = session.expires_s.is_some() && session.away_since.is_some();
         if may_expire && saw_all && !session.has_expired(entry.at + CLOCK_TOLERANCE) {
-            self.anomalies.forgotten_sessions.add(owed, &key, entry);
+            self.anomalies.forgotten_sessions.add(owed, key, entry);
         }
-        self.end_session(&key, false);
+        self.end_session(key, false);
     }
 
     /// A DISCONNECT removes the will, and may change the Session Expiry Interval.
     fn disconnect(&mut self, key: &SessionKey, number: u64, notice: &Notice, entry_number: u64) {
-        let will =
-            self.tracker().connection(number).and_then(|connection| will_of(&connection.connect));
-        if notice.reason == Reason::Success {
-            self.end_will(key, will, number, Some(entry_number));
+        if notice.reason == Reason::Success
+            && let Some(will) =
+                self.tracker().connection(number).and_then(|it| will_of(&it.connect))
+        {
+            self.brokers.get_or_add(&key.broker).end_will(&will, number, Some(entry_number));
         }
         if let Some(seconds) = notice.properties.session_expiry_s() {
             let session = self.session(key);
@@ -515,38 +507,16 @@ impl Ledger {
         will.is_some_and(|will| will.connections.contains(&connection.ends.number))
     }
 
-    fn end_will(
-        &mut self,
-        key: &SessionKey,
-        will: Option<Content>,
-        number: u64,
-        disconnect: Option<u64>,
-    ) {
-        if let Some(will) = will
-            && let Some(broker) = self.brokers.get_mut(&key.broker)
-        {
-            broker.end_will(&will, number, disconnect);
-        }
-    }
-
     /// Follows whether a native broker has given up a connection that its cable still shows as
     /// open.
     pub(super) fn follow_presence(&mut self, board: &HostName, event: &BrokerEvent) {
-        let session = match event {
-            BrokerEvent::Disconnected { client, .. } => Some(SessionKey {
-                broker: self.broker_of(&Endpoint::Board(board.clone())),
-                client: client.clone(),
-            }),
-            BrokerEvent::BridgeDown { bridge, .. } => self
-                .bridges
-                .all
-                .iter()
-                .find(|facts| facts.cable.as_str() == bridge)
-                .map(BridgeFacts::local_key),
-            _ => None,
-        };
-        if let Some(session) = session {
-            self.hang_up(board, &session);
+        if let BrokerEvent::Disconnected { client, .. } = event {
+            let broker = self.broker_of(&Endpoint::Board(board.clone()));
+            self.hang_up(board, &SessionKey { broker, client: client.clone() });
+        } else if let BrokerEvent::BridgeDown { bridge, .. } = event
+            && let Some(facts) = self.bridges.all.iter().find(|it| it.cable.as_str() == bridge)
+        {
+            self.hang_up(board, &facts.local_key());
         }
     }
 
@@ -554,21 +524,19 @@ impl Ledger {
     /// connection up.
     pub(super) fn hang_up(&mut self, board: &HostName, key: &SessionKey) {
         self.unread.awaiting_connack.remove(key);
-        let connection = self
-            .find_session(key)
-            .and_then(|session| self.tracker().connection(session.connection?));
-        if connection.is_some_and(|open| open.ends.has_end_at(board)) {
-            let now = self.now;
-            let session = self.session(key);
-            session.away_since.get_or_insert(now);
-            session.queue.update(false, now);
+        if self.connection_of(key).is_some_and(|open| open.ends.has_end_at(board)) {
+            let session = self.brokers.session(key);
+            session.away_since.get_or_insert(self.now);
+            session.queue.update(false, self.now);
         }
     }
 
     /// Marks the sessions of a connection as offline, and ends those that do not outlive it.
     pub(super) fn connection_ended(&mut self, connection: &TrackedConnection, at: Duration) {
         let number = connection.ends.number;
-        self.end_will(&connection.session, will_of(&connection.connect), number, None);
+        if let Some(will) = will_of(&connection.connect) {
+            self.brokers.get_or_add(&connection.session.broker).end_will(&will, number, None);
+        }
         for key in [Some(&connection.session), connection.bridge.as_ref()].into_iter().flatten() {
             self.wake_queue(key);
             let is_taken_over = self.unread.awaiting_connack.contains(&**key);

@@ -72,9 +72,7 @@ impl Ledger {
         let mut status = self.delivery_status(message, delivery);
         // The run ends before two machines have met again, and the one that serves this client does
         // not have the message.
-        if status == DeliveryStatus::Waiting
-            && self.find_session(&delivery.to).is_some_and(Session::is_online)
-        {
+        if status == DeliveryStatus::Waiting && self.is_online(&delivery.to) {
             status = DeliveryStatus::UnderWay;
         }
         // For a broker outside the system, it is not certain that no more packets come.

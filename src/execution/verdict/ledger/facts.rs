@@ -94,10 +94,7 @@ impl Ledger {
             }
             Fact::ProgramEdited { program } => {
                 self.renew_interests(|ledger, name, session, _| {
-                    *name == program
-                        && ledger
-                            .find_session(session)
-                            .is_some_and(super::session::Session::is_online)
+                    *name == program && ledger.is_online(session)
                 });
                 let event = Event::Node { node: program, action: Action::Restart };
                 self.follow(&Arc::new(Entry { event, ..Entry::clone(entry) }));

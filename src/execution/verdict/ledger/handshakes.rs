@@ -15,7 +15,7 @@ use super::connections::ConnectionEnd;
 use super::message::{DeliveryProgress, Message, MessageKey};
 use super::outgoing::PublishPacket;
 use super::session::DeliveryKey;
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::Cause;
 use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
@@ -176,13 +176,12 @@ impl Ledger {
             Some(displaced) if ends_handshake && displaced.contains_key(&id) => displaced,
             _ => &mut self.session(&end.session).outgoing,
         };
-        let Some((message_key, index)) = outgoing.get(&id).copied() else { return };
+        let Some(key) = outgoing.get(&id).copied() else { return };
         if ends_handshake {
             outgoing.remove(&id);
         }
-        self.resume_unfinished(&end.session, (message_key, index));
-        if let Some(message) = self.messages.get_mut(message_key) {
-            let delivery = &mut message.deliveries[index];
+        self.resume_unfinished(&end.session, key);
+        if let Some(delivery) = self.messages.delivery_mut(key) {
             delivery.packets.push(Arc::clone(entry));
             if ends_handshake && delivery.progress.arrived() {
                 delivery.progress = DeliveryProgress::Done;
@@ -202,8 +201,8 @@ impl Ledger {
         let Some(id) = publish.packet_id else { return };
         let Some(&(message_key, index)) = self.session(to).outgoing.get(&id) else { return };
         let Some(message) = self.messages.get(message_key) else { return };
-        let last_event = message.deliveries[index].packets.last().map(|entry| &entry.event);
-        let Some(Event::Packet(last)) = last_event else { return };
+        let last_entry = message.deliveries[index].packets.last();
+        let Some(last) = last_entry.and_then(|entry| entry.packet_event()) else { return };
         if !matches!(last.packet(), Some(Packet::PubRel(_))) {
             return;
         }
@@ -221,9 +220,7 @@ impl Ledger {
 
     /// Counts the first acknowledgement of each message that arrives at a program.
     fn count_acknowledgement(&mut self, is_first: bool, entry: &Entry) {
-        if let Event::Packet(event) = &entry.event
-            && let Endpoint::Program(name) = event.receiver()
-        {
+        if let Some(Endpoint::Program(name)) = entry.packet_event().map(PacketEvent::receiver) {
             *self.anomalies.answered.entry(name.clone()).or_default() += u64::from(is_first);
         }
     }
@@ -293,10 +290,8 @@ impl Ledger {
     /// as new.
     pub(super) fn requeue_deliveries(&mut self, bridge: &SessionKey) {
         let unfinished = std::mem::take(&mut self.session(bridge).outgoing);
-        for (message_key, index) in unfinished.into_values() {
-            let Some(message) = self.messages.get(message_key) else { continue };
-            let content = message.sent_content(index);
-            self.session(bridge).add_pending((message_key, index), content);
+        for delivery in unfinished.into_values() {
+            self.make_pending(bridge, delivery);
         }
         self.session(bridge).newest.clear();
     }

@@ -7,7 +7,6 @@
 //! 4. [`Ledger::mark_due`]: the handshake ends. The deliveries are *due*, and can be late from then
 //!    on.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use twinboard_messaging::broker::event::IncomingPacket;
 use twinboard_messaging::broker::http::is_for_bridge;
 use twinboard_messaging::broker::peer::Version;
 use twinboard_messaging::mqtt::packet::Publish;
-use twinboard_messaging::mqtt::{ClientId, PacketId, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::{PacketId, QoS, Reason, Topic};
 
 use super::connections::ConnectionEnd;
 use super::journey_log::Recorder;
@@ -26,7 +25,7 @@ use super::message::{DeliveryProgress, Message, MessageKey, Publisher};
 use super::outgoing::PublishPacket;
 use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger};
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry};
 use crate::verdict::clients::Accepted;
 use crate::verdict::journey::Refusal;
 use crate::verdict::quirks::Quirk;
@@ -35,6 +34,8 @@ use crate::verdict::tracker::SessionKey;
 /// An outgoing PUBLISH may have this many bytes more than the incoming one, in addition to its
 /// topic.
 const OVERHEAD_BYTES: usize = 16;
+/// Reports show this in place of the rule, if only an old subscription has brought a message.
+const OLD_RULE: &str = "no longer in the config file, but still subscribed";
 
 impl Ledger {
     /// Records a PUBLISH that arrives at a broker. `delivery` is set if a bridge delivered it from
@@ -155,7 +156,7 @@ impl Ledger {
             let keeps_old = self.system.with_old_subscriptions.contains(from.broker.as_board()?);
             let rules = &self.bridges.local(from)?.rules;
             let (rule, topic, qos) = rules.take_in(packet.topic, original_qos, keeps_old)?;
-            let rule = rule.map_or("of an earlier config".to_owned(), ToString::to_string);
+            let rule = rule.map_or(OLD_RULE.to_owned(), ToString::to_string);
             publisher.rule = Some((rule, packet.topic.clone()));
             (topic, qos)
         } else {
@@ -169,31 +170,33 @@ impl Ledger {
         } else {
             Some(Reason::NotAuthorized)
         };
-        let is_allowed = refused.is_none();
-        let deliveries =
-            if is_allowed { self.deliveries_for(from, topic, qos, retain) } else { Vec::new() };
-        if is_allowed {
+        let mut deliveries = Vec::new();
+        if refused.is_none() {
+            deliveries = self.deliveries_for(from, topic, qos, retain);
             self.clients.message(
                 entry,
                 &Accepted { publisher: from, topic, publish },
                 &self.system,
             );
         }
+        if retain {
+            self.record_retained(from, topic, publish);
+            // A bridge may miss it, because messages with QoS 0 are not queued.
+            for delivery in deliveries.iter().filter(|delivery| delivery.qos == QoS::AtMostOnce) {
+                self.session(&delivery.to).may_resend_retained = true;
+            }
+        }
         if self.is_diverged(&from.broker) {
             self.clients.forget_retained(&from.broker);
         }
         let is_from_broker =
-            matches!(&entry.event, Event::Packet(packet) if packet.sender().as_board().is_some());
+            entry.packet_event().is_some_and(|it| it.sender().as_board().is_some());
         if parent.is_some() || is_from_broker {
             self.counts.bridged += 1;
         } else {
             self.counts.published += 1;
         }
         let key = self.messages.add(Message {
-            // `add` assigns the real key.
-            key: MessageKey(0),
-            broker: from.broker.clone(),
-            topic: topic.clone(),
             payload: publish.payload.clone(),
             qos,
             retain,
@@ -203,17 +206,11 @@ impl Ledger {
                 .map(|seconds| entry.at + Duration::from_secs(seconds.into())),
             publisher,
             packet_id: publish.packet_id,
-            incoming_packets: vec![Arc::clone(entry)],
-            promised: false,
-            passed_on: 0,
-            number: None,
-            other_numbers: Vec::new(),
             parent,
             original,
             visits,
-            returns: BTreeMap::new(),
             refused,
-            deliveries,
+            ..Message::new(&from.broker, topic, entry, deliveries)
         });
         while let Some(oldest) = self.messages.next_to_evict() {
             self.forget(oldest);
@@ -221,17 +218,8 @@ impl Ledger {
         self.count_forward(key);
         self.queue_deliveries(key, 0);
         self.follow_rumqttd_message(key);
-        if retain {
-            self.allow_resending_retained(key);
-        }
-        if let Some((message, index)) = delivery
-            && let Some(delivery) =
-                self.messages.get_mut(message).and_then(|message| message.deliveries.get_mut(index))
-        {
+        if let Some(delivery) = delivery.and_then(|key| self.messages.delivery_mut(key)) {
             delivery.child = Some(key);
-        }
-        if retain {
-            self.record_retained(from, topic, publish);
         }
         if passes > 1 {
             self.add_loop(key, passes, entry);
@@ -250,13 +238,8 @@ impl Ledger {
     /// Notes that the broker has not accepted a message.
     pub(super) fn count_no_forward(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get_mut(key) else { return };
-        let passed_on = std::mem::take(&mut message.passed_on);
-        if let Some(broker) = self.brokers.get_mut(&message.broker) {
-            broker.uncount(&message.content(), passed_on);
-            if let Some(session) = broker.sessions.get_mut(&message.publisher.client) {
-                session.unnumbered.pop_front_if(|first| *first == key);
-            }
-        }
+        self.brokers.get_or_add(&message.broker).uncount(message);
+        message.passed_on = 0;
     }
 
     /// Removes a message, and the state that sessions and brokers have of it.
@@ -281,31 +264,13 @@ impl Ledger {
                 broker.sessions.remove(&delivery.to.client);
             }
         }
-        let Some(broker) = self.brokers.get_mut(&message.broker) else { return };
-        broker.uncount(&message.content(), message.passed_on);
-        if let Some(session) = broker.sessions.get_mut(&message.publisher.client)
-            && session.unnumbered.front() == Some(&message.key)
-        {
-            session.unnumbered.pop_front();
-        }
-    }
-
-    /// Records that a bridge may have missed a retained QoS 0 message, because those are not
-    /// queued.
-    fn allow_resending_retained(&mut self, key: MessageKey) {
-        let deliveries = self.messages.get(key).into_iter().flat_map(|message| &message.deliveries);
-        let not_queued = deliveries.filter(|delivery| delivery.qos == QoS::AtMostOnce);
-        for to in not_queued.map(|delivery| delivery.to.clone()).collect::<Vec<_>>() {
-            self.session(&to).may_resend_retained = true;
-        }
+        self.brokers.get_or_add(&message.broker).uncount(message);
     }
 
     /// Notes what the broker should now retain on this topic, and who has written it.
     fn record_retained(&mut self, from: &SessionKey, topic: &Topic, publish: &Publish) {
         // Only the check of bridges needs this: both ends must retain the same.
-        if !self.bridges.locals.contains(&from.broker)
-            && !self.bridges.remotes.contains_key(&from.broker)
-        {
+        if self.bridges.touching(&from.broker).next().is_none() {
             return;
         }
         let writer =
@@ -369,9 +334,7 @@ impl Ledger {
         let Some(id) = message.packet_id else { return };
         if self.brokers.take_used_id(message.publisher_key(), id)
             && message.number.is_none()
-            && message.last_publish().is_some_and(|packet| {
-                packet.publish().is_some_and(|publish| publish.qos == QoS::ExactlyOnce)
-            })
+            && message.qos_on_arrival() == QoS::ExactlyOnce
         {
             Recorder::of(self).note_refusal(key, Refusal::Repeated, entry);
             self.reject_message(key, None);
@@ -381,27 +344,18 @@ impl Ledger {
     /// The handshake with the publisher is finished, so the broker must deliver the message. It
     /// owes it to each session that subscribed before the message came, and is still subscribed.
     pub(super) fn mark_due(&mut self, key: MessageKey) {
-        let Some(message) = self.messages.get(key) else { return };
-        let mut due = Vec::new();
-        for (index, delivery) in message.deliveries.iter().enumerate() {
+        let Some(message) = self.messages.get_mut(key) else { return };
+        for index in 0..message.deliveries.len() {
+            let delivery = &message.deliveries[index];
             if !delivery.owed || delivery.progress == DeliveryProgress::Lost {
                 continue;
             }
-            let Some(session) = self.find_session(&delivery.to) else { continue };
-            let owed = session.is_owed(message, delivery);
+            let Some(session) = self.brokers.find_session(&delivery.to) else { continue };
             // A broker does not send packets that are too large for the client. [MQTT-3.1.2-25]
             let size = message.size() + delivery.topic.as_str().len() + OVERHEAD_BYTES;
-            due.push((
-                index,
-                owed && session.max_packet_size.is_none_or(|maximum| size <= maximum),
-            ));
-        }
-        let now = self.now;
-        let Some(message) = self.messages.get_mut(key) else { return };
-        for (index, owed) in due {
-            let delivery = &mut message.deliveries[index];
-            delivery.owed = owed;
-            delivery.due = delivery.due.or(Some(now));
+            let fits = session.max_packet_size.is_none_or(|maximum| size <= maximum);
+            message.deliveries[index].owed = fits && session.is_owed(message, delivery);
+            message.deliveries[index].due.get_or_insert(self.now);
         }
     }
 
@@ -410,42 +364,40 @@ impl Ledger {
         self.count_no_forward(key);
         let Some(message) = self.messages.get_mut(key) else { return };
         message.refused = reason;
-        let mut unsent = Vec::new();
         for (index, delivery) in message.deliveries.iter_mut().enumerate() {
             if delivery.progress == DeliveryProgress::NotSent {
                 delivery.owed = false;
-                unsent.push((index, delivery.to.clone()));
+                let content = (delivery.topic.clone(), message.payload.clone());
+                self.brokers.session(&delivery.to).remove_pending((key, index), &content);
             }
-        }
-        for (index, to) in unsent {
-            self.close_delivery(&to, (key, index));
         }
     }
 
+    /// Adds a delivery to those that wait to be sent to a session.
+    pub(super) fn make_pending(&mut self, to: &SessionKey, (key, index): DeliveryKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        self.brokers.session(to).add_pending((key, index), message.sent_content(index));
+    }
+
     /// Removes a delivery from those that wait to be sent to a session.
-    pub(super) fn close_delivery(&mut self, to: &SessionKey, key: DeliveryKey) {
-        let (message_key, index) = key;
-        let Some(message) = self.messages.get(message_key) else { return };
-        let content = message.sent_content(index);
-        self.session(to).remove_pending(key, &content);
+    pub(super) fn close_delivery(&mut self, to: &SessionKey, (key, index): DeliveryKey) {
+        let Some(message) = self.messages.get(key) else { return };
+        self.brokers.session(to).remove_pending((key, index), &message.sent_content(index));
     }
 
     /// Records the number that a native broker gave to a message. Returns that message.
     pub(super) fn record_number(
         &mut self,
-        broker: &Endpoint,
+        from: &SessionKey,
         number: MessageId,
         topic: &Topic,
-        packet: Option<&IncomingPacket>,
-        client: Option<&ClientId>,
+        packet: &IncomingPacket,
     ) -> Option<MessageKey> {
-        let (packet, client) = packet.zip(client)?;
-        let key = SessionKey { broker: broker.clone(), client: client.clone() };
-        let session = self.session(&key);
+        let session = self.session(from);
         let message = match packet.packet_id {
             Some(id) => match session.incoming.get(&id) {
                 Some(incoming) => Some(incoming.message),
-                None => self.only_message_without_client_id(broker, topic, id),
+                None => self.only_message_without_client_id(&from.broker, topic, id),
             },
             // The ledger has no messages on these topics.
             None if super::is_brokers_own(topic) && !is_for_bridge(topic) => None,

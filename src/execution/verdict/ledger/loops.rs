@@ -77,20 +77,16 @@ impl Ledger {
         if self.anomalies.loops.len() >= MAX_LOOPS && !self.anomalies.loops.contains_key(&place) {
             return;
         }
-        let path = self.loop_path(key);
-        let found = self.anomalies.loops.entry(place).or_insert_with(|| Loop {
-            passes,
-            messages: 0,
-            between: (entry.at, entry.at),
+        let earlier = self.anomalies.loops.get(&place);
+        let found = Loop {
+            passes: earlier.map_or(passes, |it| it.passes.max(passes)),
+            messages: earlier.map_or(1, |it| it.messages + 1),
+            between: (earlier.map_or(entry.at, |it| it.between.0), entry.at),
             last: key,
-            path: Vec::new(),
-        });
-        found.passes = found.passes.max(passes);
-        found.messages += 1;
+            path: self.loop_path(key),
+        };
+        self.anomalies.loops.insert(place, found);
         self.last_return = Some((key, passes));
-        found.between.1 = entry.at;
-        found.last = key;
-        found.path = path;
     }
 
     /// The way of a message since it was last at its broker.

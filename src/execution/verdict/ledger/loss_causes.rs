@@ -72,11 +72,10 @@ impl Ledger {
         }
         let Some(peer) = self.behind_bridge(key).map(|(peer, _)| peer.clone()) else { return };
         let awaited = self.open_deliveries(key).filter(|((_, index), message)| {
-            let came = message.incoming_packets.first().map(|entry| entry.at);
             message.deliveries[*index].owed
                 && self.subscribers_at(&peer, &message.topic).any(|session| {
                     session.persistent
-                        || (session.is_online() && Some(session.queue.connected_at()) < came)
+                        || (session.is_online() && session.queue.connected_at() < message.came_at())
                 })
         });
         let awaited: Vec<_> = awaited.map(|(delivery, _)| delivery).collect();

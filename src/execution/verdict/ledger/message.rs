@@ -16,8 +16,7 @@ use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest};
 use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, QoS, Reason, Topic};
 
 use super::session::{Content, DeliveryKey, OrderKey, Session};
-use crate::trace::{Endpoint, Entry};
-use crate::trace::{Event, PacketEvent};
+use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
 
@@ -151,10 +150,13 @@ impl DeliveryProgress {
 }
 
 fn last_publish(entries: &[Arc<Entry>]) -> Option<&PacketEvent> {
-    entries.iter().rev().find_map(|entry| match &entry.event {
-        Event::Packet(packet) if packet.publish().is_some() => Some(packet),
-        _ => None,
-    })
+    entries.iter().rev().find_map(|entry| Some(entry.publish()?.0))
+}
+
+pub(super) fn arrived_publishes(
+    entries: &[Arc<Entry>],
+) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
+    entries.iter().filter(|entry| entry.event.is_arrived_publish())
 }
 
 impl Delivery {
@@ -164,6 +166,38 @@ impl Delivery {
 }
 
 impl Message {
+    /// A message that has come with this entry, and of which nothing else is known yet.
+    /// [`Messages::add`] assigns its key.
+    pub(super) fn new(
+        broker: &Endpoint,
+        topic: &Topic,
+        entry: &Arc<Entry>,
+        deliveries: Vec<Delivery>,
+    ) -> Self {
+        Self {
+            key: MessageKey(0),
+            broker: broker.clone(),
+            topic: topic.clone(),
+            payload: Bytes::new(),
+            qos: QoS::AtMostOnce,
+            retain: false,
+            expires_at: None,
+            publisher: Publisher { client: ClientId::default(), rule: None },
+            packet_id: None,
+            incoming_packets: vec![Arc::clone(entry)],
+            promised: false,
+            passed_on: 0,
+            number: None,
+            other_numbers: Vec::new(),
+            parent: None,
+            original: None,
+            visits: BTreeMap::new(),
+            returns: BTreeMap::new(),
+            refused: None,
+            deliveries,
+        }
+    }
+
     /// The session of its publisher at the same broker.
     pub(super) fn publisher_key(&self) -> SessionKey {
         SessionKey { broker: self.broker.clone(), client: self.publisher.client.clone() }
@@ -195,18 +229,15 @@ impl Message {
     }
 
     pub(super) fn has_pubrel(&self) -> bool {
-        self.incoming_packets.iter().any(|entry| match &entry.event {
-            Event::Packet(event) => matches!(event.packet(), Some(Packet::PubRel(_))),
-            _ => false,
-        })
+        let mut events = self.incoming_packets.iter().filter_map(|entry| entry.packet_event());
+        events.any(|event| matches!(event.packet(), Some(Packet::PubRel(_))))
     }
 
     /// The entry number of the PUBLISH at which the broker chose the subscribers. That is the last
     /// PUBLISH that arrived if a native broker has numbered the message, because it may have
     /// accepted only a repeat. Otherwise it is the first.
     pub(super) fn routed_at(&self) -> u64 {
-        let mut publishes =
-            self.incoming_packets.iter().filter(|entry| entry.event.is_arrived_publish());
+        let mut publishes = arrived_publishes(&self.incoming_packets);
         let publish = if self.number.is_some() { publishes.next_back() } else { publishes.next() };
         publish.map_or(0, |entry| entry.number)
     }
@@ -239,10 +270,8 @@ impl Message {
     /// not show that: a broker that closes a connection, as with a full disk, reads only the
     /// repeats.
     pub(super) fn precedes(&self, other: &Self) -> bool {
-        let last_arrival = |message: &Self| {
-            let mut packets = message.incoming_packets.iter();
-            packets.rfind(|entry| entry.event.is_arrived_publish()).map(|entry| entry.number)
-        };
+        let last_arrival =
+            |message: &Self| Some(arrived_publishes(&message.incoming_packets).next_back()?.number);
         self.key < other.key
             && match (self.number, other.other_numbers.iter().chain(&other.number).min()) {
                 (Some(last), Some(first_of_other)) => last < *first_of_other,
@@ -374,6 +403,10 @@ impl Messages {
 
     pub(crate) fn get(&self, key: MessageKey) -> Option<&Message> {
         self.by_key.get(key.0).map(Arc::as_ref)
+    }
+
+    pub(super) fn delivery_mut(&mut self, (key, index): DeliveryKey) -> Option<&mut Delivery> {
+        self.get_mut(key)?.deliveries.get_mut(index)
     }
 
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut Message> {

@@ -28,6 +28,7 @@ mod connections;
 mod delivery_status;
 mod doubts;
 mod facts;
+mod filter_index;
 mod handshakes;
 mod incoming;
 mod journey_log;
@@ -43,12 +44,11 @@ mod restarts;
 mod routing;
 mod rumqttd;
 mod session;
-mod subscribers;
 mod subscriptions;
 mod transit;
 mod unread;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,7 +81,7 @@ use self::handshakes::DisplacedDeliveries;
 use self::journey_log::{RecordedJourneys, Recorder};
 use self::journeys::Journeys;
 use self::message::Messages;
-use self::pairs::log::PairLog;
+use self::pairs::log::Pair;
 use self::restarts::log::RestartLog;
 use self::rumqttd::RumqttdLog;
 use self::session::OutgoingRules;
@@ -92,11 +92,10 @@ use crate::trace::{BridgeFacts, Endpoint, Entry, EntryLog, Event};
 use crate::verdict::account::Account;
 use crate::verdict::causes::{Causes, Diagnosis};
 use crate::verdict::clients::Clients;
-use crate::verdict::journey::JourneyKey;
 use crate::verdict::protocol::ProtocolChecker;
 use crate::verdict::quirks::Quirk;
 use crate::verdict::refusals::Refusals;
-use crate::verdict::tracker::{Tracker, Transition};
+use crate::verdict::tracker::{TrackedConnection, Tracker, Transition};
 use crate::verdict::{Counts, Verdict};
 
 /// The state of all brokers, sessions and messages. See the module.
@@ -117,7 +116,8 @@ pub struct Ledger {
     assigned_ids: AssignedIds,
     /// The starts and ends of brokers, and what they have lost.
     restarts: RestartLog,
-    pairs: PairLog,
+    pairs: BTreeMap<Endpoint, Pair>,
+    retained_set_aside: CappedList<Message>,
     /// The packets that have passed their cable, but that the receiver has not read.
     unread: UnreadPackets,
     /// The messages that a broker may or may not still have.
@@ -309,6 +309,15 @@ impl Ledger {
         self.brokers.find_session(key)
     }
 
+    fn is_online(&self, key: &SessionKey) -> bool {
+        self.find_session(key).is_some_and(Session::is_online)
+    }
+
+    /// The connection of a session, while its cable shows that as open.
+    fn connection_of(&self, key: &SessionKey) -> Option<&TrackedConnection> {
+        self.tracker().connection(self.find_session(key)?.connection?)
+    }
+
     /// Returns a session, and adds it if it is not known.
     fn session(&mut self, key: &SessionKey) -> &mut Session {
         self.brokers.session(key)
@@ -367,16 +376,14 @@ impl Ledger {
         self.bridges = Arc::new(Bridges::new(present.collect(), configured.collect()));
         for bridge in &Arc::clone(&self.bridges).all {
             let key = bridge.local_key();
-            let session = self.session(&key);
+            let session = self.brokers.session(&key);
             let before = session.rules.replace(OutgoingRules::of(bridge));
             session.persistent = bridge.persistent;
             if before.is_some() && before != session.rules {
                 // The bridge sends all retained messages again. What waits may get another topic,
                 // or none.
                 session.may_resend_retained = true;
-                if let Some(session) = self.brokers.find_session_mut(&key) {
-                    session.forget_pending(&mut self.messages, self.now);
-                }
+                session.forget_pending(&mut self.messages, self.now);
             }
         }
         self.brokers.index_subscribers();
@@ -479,7 +486,7 @@ impl Ledger {
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
     #[doc(hidden)]
     pub fn retained_set_aside(&self) -> &CappedList<Message> {
-        self.pairs.retained_set_aside()
+        &self.retained_set_aside
     }
 
     /// Whether what a broker got with the entry of this number has been erased or replaced since.
@@ -495,23 +502,6 @@ impl Ledger {
     #[doc(hidden)]
     pub fn journeys(&self) -> Journeys {
         Journeys::of(self)
-    }
-
-    /// The journey of a PUBLISH that the ledger has recorded.
-    pub(crate) fn journey_of(&self, entry: &Entry) -> Option<JourneyKey> {
-        self.journeys.log().key_of(entry)
-    }
-
-    /// The message or the will that a client has published with this entry. Returns `None` for a
-    /// repeated PUBLISH, and for the copies that brokers pass on.
-    pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
-        self.journeys.log().publication(entry)
-    }
-
-    /// The number of the entry with which a client first published the message in `entry`. `None`
-    /// if that was before all that the ledger remembers.
-    pub(crate) fn published_with(&self, entry: &Entry) -> Option<u64> {
-        self.journeys.log().published_with(entry)
     }
 
     /// The last trace entries.

@@ -35,7 +35,8 @@ impl Ledger {
         let mut clients = self.brokers.possible_subscribers(&from.broker, topic);
         let is_for_all_nodes = retain && !topic.is_dollar();
         if is_for_all_nodes {
-            clients.extend(self.bridges.remotes.get(&from.broker).into_iter().flatten());
+            let to_here = self.bridges.touching(&from.broker).filter(|it| it.remote == from.broker);
+            clients.extend(to_here.map(|bridge| &bridge.remote_session));
         }
         for (client, session) in
             clients.into_iter().filter_map(|client| broker.sessions.get_key_value(client))
@@ -200,8 +201,7 @@ impl Ledger {
                 }
             };
             message.deliveries[index].progress = DeliveryProgress::NotSent;
-            let content = message.sent_content(index);
-            self.session(&to).add_pending((key, index), content);
+            self.make_pending(&to, (key, index));
             self.journeys.note_hop(key, &to.client, HopState::InFlight);
         }
     }

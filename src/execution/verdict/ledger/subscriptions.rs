@@ -4,8 +4,8 @@
 use twinboard_messaging::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
 use twinboard_messaging::mqtt::{Filter, QoS};
 
-use super::message::{DeliveryProgress, Message};
-use super::session::{DeliveryKey, Subscription};
+use super::message::Message;
+use super::session::Subscription;
 use super::{Ledger, SessionKey};
 use crate::verdict::journey::Loss;
 
@@ -121,22 +121,9 @@ impl Ledger {
     /// Ends the pending deliveries that were expected for a subscription which the broker does not
     /// have. `is_affected` selects their messages.
     fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
-        let Some(session) = self.find_session(key) else { return };
-        let is_void = |(message, index): &&DeliveryKey| {
-            self.messages.get(*message).is_some_and(|message| {
-                is_affected(message)
-                    && !message.deliveries[*index].owed
-                    && session.count_matching(&message.topic) == 0
-            })
-        };
-        for delivery in session.pending.iter().filter(is_void).copied().collect::<Vec<_>>() {
-            self.end_delivery(
-                key,
-                delivery,
-                DeliveryProgress::SessionEnded,
-                Loss::NoSession { is_clean: false },
-            );
-        }
+        self.end_pending(key, Loss::NoSession { is_clean: false }, |session, message, delivery| {
+            is_affected(message) && !delivery.owed && session.count_matching(&message.topic) == 0
+        });
     }
 
     /// Records an UNSUBSCRIBE. Until UNSUBACK, messages may still come, but are not owed.

@@ -91,7 +91,7 @@ impl<'a> Transit<'a> {
         if is_overtaken(self.ledger, session, message, delivery) {
             return false;
         }
-        let Some(connection) = self.connection_of(session) else { return false };
+        let Some(connection) = self.ledger.connection_of(&delivery.to) else { return false };
         let came = message.incoming_packets.last().map_or(Duration::ZERO, |entry| entry.at);
         if self.may_deliver(connection, came) || self.awaits_pubrel(message) {
             return true;
@@ -113,7 +113,7 @@ impl<'a> Transit<'a> {
         if incoming.is_none_or(|incoming| incoming.message != message.key) {
             return false;
         }
-        match self.connection_of(publisher) {
+        match self.ledger.connection_of(&message.publisher_key()) {
             Some(connection) => connection.dropped || self.may_deliver(connection, Duration::ZERO),
             None => publisher.persistent,
         }
@@ -142,8 +142,7 @@ impl<'a> Transit<'a> {
     /// know those packets: they may be subscriptions, will messages, or the retained messages that
     /// it sends when it connects.
     pub(in crate::verdict) fn is_bridge_held_up(&self, bridge: &BridgeFacts) -> bool {
-        let session = self.ledger.find_session(&bridge.local_key());
-        let connection = session.and_then(|session| self.connection_of(session));
+        let connection = self.ledger.connection_of(&bridge.local_key());
         connection.is_some_and(|connection| connection.dropped || self.is_held_up(connection))
     }
 
@@ -170,10 +169,6 @@ impl<'a> Transit<'a> {
         let mut connections = self.ledger.tracker().connections();
         connections.any(|connection| connection.dropped || self.is_held_up(connection))
             || clients.iter().any(|client| clients.is_stuck(&client.session, *now))
-    }
-
-    fn connection_of(&self, session: &Session) -> Option<&'a TrackedConnection> {
-        self.ledger.tracker().connection(session.connection?)
     }
 
     /// Whether a connection has not been quiet for long enough to be sure that a packet which was

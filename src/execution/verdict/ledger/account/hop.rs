@@ -160,7 +160,8 @@ impl<'a> Hop<'a> {
         let (Some(subscriber), Some(packet)) = (self.to.subscriber, delivery.last_publish()) else {
             return false;
         };
-        match (&subscriber.account.name, &self.ledger.journeys.log().receiver_of(packet)) {
+        let receiver = self.ledger.journeys.log().stand_in(packet, packet.receiver());
+        match (&subscriber.account.name, &receiver) {
             (SubscriberName::Program(own), Endpoint::Program(receiver)) => own != receiver,
             (SubscriberName::Program(_), _) | (_, Endpoint::Program(_)) => true,
             _ => false,
@@ -276,7 +277,7 @@ impl<'a> Hop<'a> {
             Miss::RulesChanged
         } else if packet.is_some() {
             Miss::BrokenHandshake
-        } else if ledger.pairs.get(broker).is_some() && self.was_disconnected() {
+        } else if ledger.pairs.contains_key(broker) && self.was_disconnected() {
             // The machine that has taken over did not have the subscription.
             Miss::StateLost
         } else {

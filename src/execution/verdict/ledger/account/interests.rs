@@ -62,10 +62,8 @@ impl Ledger {
     /// Follows a CONNACK that accepts a client, which may be a known subscriber.
     pub(in crate::verdict::ledger) fn subscriber_connected(&mut self, number: u64) {
         let dialer = self.protocol.tracker.connection(number).map(|it| it.ends.dialer.clone());
-        if let Some(Endpoint::Program(program)) = dialer
-            && let Some(id) = self.book.subscribers.find(&Identity::Program(program.clone()))
-        {
-            self.end_interests_of_successor(id, &program);
+        if let Some(Endpoint::Program(program)) = dialer {
+            self.end_interests_of_successor(&program);
         }
         let Some(connection) = self.protocol.tracker.connection(number) else { return };
         if connection.bridge.is_some() {
@@ -285,15 +283,13 @@ impl Ledger {
     pub(in crate::verdict::ledger) fn follow_programs(&mut self, new: &SystemFacts) {
         self.book.reaches.invalidate();
         for (name, old) in &Arc::clone(&self.system).subscribers {
-            let subscribers = &self.book.subscribers;
-            let id = subscribers.find(&Identity::Program(name.clone()));
-            let Some(subscriber) = id.and_then(|id| subscribers.get(id)) else { continue };
+            let Some(id) = self.book.subscribers.of_program(name) else { continue };
             let removed: Vec<_> = match new.subscribers.get(name) {
                 Some(facts) => old.filters.difference(&facts.filters).cloned().collect(),
-                None => subscriber.filters.keys().cloned().collect(),
+                None => self.book.subscribers.filters_of(id).into_keys().collect(),
             };
             if !removed.is_empty() {
-                self.remove_interests(subscriber.account.id, &removed);
+                self.remove_interests(id, &removed);
             }
         }
     }
@@ -333,7 +329,7 @@ impl Ledger {
     pub(super) fn board_left(&mut self, board: &str) {
         for (name, facts) in &Arc::clone(&self.system).subscribers {
             if facts.spare_board.as_ref().is_some_and(|spare| spare.as_str() == board)
-                && let Some(id) = self.book.subscribers.find(&Identity::Program(name.clone()))
+                && let Some(id) = self.book.subscribers.of_program(name)
             {
                 self.remove_interests(id, &facts.filters.iter().cloned().collect::<Vec<_>>());
             }

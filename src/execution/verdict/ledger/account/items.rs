@@ -14,6 +14,7 @@ use super::subscribers::Subscribers;
 
 use crate::verdict::account::{Account, Exception, HopCause, Reason, Receipts, SubscriberId, Wait};
 use crate::verdict::journey::JourneyKey;
+use crate::verdict::ledger::Ledger;
 use crate::verdict::shared_map::SharedMap;
 use crate::verdict::tracker::SessionKey;
 
@@ -82,10 +83,10 @@ impl Item {
         self.cause.as_ref().is_some_and(|cause| cause.reason == Reason::Wait(Wait::Queued))
     }
 
-    fn exception(&self, example: JourneyKey) -> Option<Exception> {
-        let cause = HopCause::clone(self.cause.as_ref()?);
+    /// What the account counts for this item, if it has this cause.
+    pub(super) fn exception(&self, cause: &HopCause, example: JourneyKey) -> Exception {
         let Self { extra_copies, retained_copies, .. } = *self;
-        Some(Exception { cause, messages: 1, extra_copies, retained_copies, example })
+        Exception { cause: cause.clone(), messages: 1, extra_copies, retained_copies, example }
     }
 }
 
@@ -116,6 +117,10 @@ impl Published {
 pub(in crate::verdict::ledger) struct SharedItems(SharedMap<Arc<Published>>);
 
 impl SharedItems {
+    pub(in crate::verdict::ledger) fn of(ledger: &Ledger) -> Self {
+        Self(ledger.book.items.messages.clone())
+    }
+
     /// Why subscribers have not got a message exactly once. `account` has that for open items.
     pub(in crate::verdict::ledger) fn causes<'a>(
         &'a self,
@@ -146,10 +151,6 @@ impl SharedItems {
 }
 
 impl Items {
-    pub(super) fn shared(&self) -> SharedItems {
-        SharedItems(self.messages.clone())
-    }
-
     pub(super) fn get(&self, key: JourneyKey) -> Option<&Published> {
         self.messages.get(key.0).map(Arc::as_ref)
     }
@@ -251,12 +252,12 @@ impl Items {
         if let Some(subscriber) = subscribers.get_mut(new.subscriber) {
             let account = &mut subscriber.account;
             let old = &message.items[index];
-            match old.exception(key) {
-                Some(exception) => account.subtract(&exception),
+            match &old.cause {
+                Some(cause) => account.subtract(&old.exception(cause, key)),
                 None => account.once -= u64::from(old.has_arrived),
             }
-            match new.exception(key) {
-                Some(exception) => account.add(exception),
+            match &new.cause {
+                Some(cause) => account.add(new.exception(cause, key)),
                 None => account.once += 1,
             }
         }
@@ -276,12 +277,11 @@ impl Items {
         let chosen = message.range_of(only);
         let mut has_woken = false;
         for item in message.items[chosen].iter_mut().filter(|item| item.is_resting()) {
-            if let Some(subscriber) = subscribers.get_mut(item.subscriber)
-                && let Some(exception) = item.exception(key)
+            if let Some(cause) = item.cause.take()
+                && let Some(subscriber) = subscribers.get_mut(item.subscriber)
             {
-                subscriber.account.subtract(&exception);
+                subscriber.account.subtract(&item.exception(&cause, key));
             }
-            item.cause = None;
             *self.open.entry(key).or_default() += 1;
             has_woken = true;
         }

@@ -45,12 +45,12 @@ use self::reach::Reaches;
 use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
-use self::subscribers::{Identity, Subscribers};
+use self::subscribers::Subscribers;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
-use crate::verdict::account::{Account, Exception, Outcome, SubscriberId, Uncounted};
+use crate::verdict::account::{Account, Outcome, SubscriberId, Uncounted};
 use crate::verdict::journey::{JourneyKey, Origin, Refusal};
 use crate::verdict::tracker::TrackedConnection;
 
@@ -77,12 +77,6 @@ pub(super) struct Book {
     last_activity: Duration,
     /// Whether no items are opened, because nobody will read the account.
     is_skipped: bool,
-}
-
-impl Book {
-    pub(super) fn shared_items(&self) -> SharedItems {
-        self.items.shared()
-    }
 }
 
 fn is_counted(topic: &Topic) -> bool {
@@ -122,19 +116,13 @@ impl Ledger {
         let mut unsettled = BTreeMap::new();
         let search = Search::new(self, transit);
         for key in self.book.items.open() {
-            for (item, finding) in search.open_items(key) {
+            for (item, finding) in search.open_items(key, None) {
                 let Some(account) = accounts.get_mut(&item.subscriber) else { continue };
                 match finding {
                     Finding::Received => account.once += 1,
                     Finding::Cause(cause) => {
-                        unsettled.insert((key, item.subscriber), cause.clone());
-                        account.add(Exception {
-                            cause,
-                            messages: 1,
-                            extra_copies: 0,
-                            retained_copies: 0,
-                            example: key,
-                        });
+                        account.add(item.exception(&cause, key));
+                        unsettled.insert((key, item.subscriber), cause);
                     }
                     Finding::NotCounted | Finding::Forbidden => {}
                 }
@@ -167,8 +155,7 @@ impl Ledger {
         let is_change = entry.event.is_command()
             || matches!(entry.event, Event::Bridges(_) | Event::Missed { .. });
         if let Event::Cable { cable, .. } = &entry.event
-            && let Some(id) =
-                self.book.subscribers.find(&Identity::Program(NodeName::new(cable.as_str())))
+            && let Some(id) = self.book.subscribers.of_program(&NodeName::new(cable.as_str()))
         {
             self.settle_items_of(id);
         } else if is_change || self.book.items.needs_pruning() {
@@ -211,12 +198,13 @@ impl Ledger {
 
     fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: Refusal) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        let client = self.assigned_ids.get(&broker, client).unwrap_or(client);
+        let session = SessionKey { broker, client: client.clone() };
+        let client = self.assigned_ids.get(&session).unwrap_or(client);
         let unanswered = self.messages.iter().rev().take(RECENT).filter(|message| {
             !message.promised
                 && message.number.is_none()
                 && message.publisher.client == *client
-                && message.broker == broker
+                && message.broker == session.broker
         });
         self.book.refused.extend(unanswered.map(|message| (message.key, reason)));
     }
@@ -240,8 +228,7 @@ impl Ledger {
             return;
         }
         let Some(record) = self.journeys.log().records.get(entry.number) else { return };
-        let Event::Packet(event) = &entry.event else { return };
-        let Some(publish) = event.publish() else { return };
+        let Some((event, publish)) = entry.publish() else { return };
         let is_from_client = matches!(record.origin, Origin::Client(_));
         // A bridge brings new messages from an external broker, but also old retained ones.
         let is_from_outside = record.origin == Origin::Broker
@@ -301,12 +288,11 @@ impl Ledger {
             return false;
         }
 
-        let Some(Event::Packet(tried)) = self.entries.get(first).map(|entry| &entry.event) else {
-            return false;
-        };
-        tried.sender() == publish.sender()
-            && tried.connection.number != publish.connection.number
-            && tried.publish().is_some_and(|tried| tried.packet_id.is_some())
+        self.entries.get(first).and_then(|entry| entry.publish()).is_some_and(|(event, tried)| {
+            event.sender() == publish.sender()
+                && event.connection.number != publish.connection.number
+                && tried.packet_id.is_some()
+        })
     }
 
     /// Settles what can be known only as long as the ledger has this message.
@@ -355,7 +341,7 @@ impl Ledger {
         let mut found = Vec::new();
         for key in keys {
             let is_unknowable = !self.saw_all_packets() || search.is_forgotten(*key);
-            for (item, finding) in search.open_items_of(*key, only) {
+            for (item, finding) in search.open_items(*key, only) {
                 let is_final = match &finding {
                     Finding::Received | Finding::Forbidden => true,
                     Finding::Cause(cause) => cause.reason.outcome() == Outcome::Missed,
@@ -397,7 +383,7 @@ impl Ledger {
         let mut all = Vec::new();
         for (key, message) in self.book.items.since(JourneyKey(0)) {
             let Some(payload) = journeys.payload(key) else { continue };
-            let open = search.open_items(key).filter_map(|(item, finding)| match finding {
+            let open = search.open_items(key, None).filter_map(|(item, finding)| match finding {
                 Finding::Received => Some((item, None)),
                 Finding::Cause(cause) => Some((item, Some(cause))),
                 Finding::NotCounted | Finding::Forbidden => None,

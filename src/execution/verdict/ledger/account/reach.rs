@@ -11,8 +11,7 @@ use twinboard_messaging::mqtt::{Direction, Topic};
 use super::items::Attempt;
 use super::subscribers::Login;
 use crate::trace::{BridgeFacts, Endpoint};
-use crate::verdict::account::Uncounted;
-use crate::verdict::account::{SubscriberId, Via};
+use crate::verdict::account::{SubscriberId, Uncounted, Via};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::{Ledger, SessionKey};
 

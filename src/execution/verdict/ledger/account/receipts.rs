@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::system::{Action, NodeName};
-use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
 
 use crate::trace::{Entry, Event, PacketEvent};
@@ -18,8 +17,8 @@ use crate::verdict::ledger::{Delivery, Ledger};
 
 /// A frozen program is taken to have read the packets beyond this number.
 const MAX_UNREAD: usize = 20_000;
-/// A client that has only waited for its marker sends DISCONNECT within this time.
-const MARKER_TIME: Duration = Duration::from_secs(2);
+/// A client that has only waited for its fence sends DISCONNECT within this time.
+const FENCE_TIME: Duration = Duration::from_secs(2);
 
 /// A PUBLISH that has come to a client.
 #[derive(Debug, Clone)]
@@ -28,13 +27,6 @@ pub(super) struct Arrival {
     pub journey: JourneyKey,
     /// `None` for what the broker did not owe, such as a retained copy.
     pub delivery: Option<DeliveryKey>,
-}
-
-impl Arrival {
-    pub(super) fn packet(&self) -> Option<(&PacketEvent, &Publish)> {
-        let Event::Packet(event) = &self.entry.event else { return None };
-        Some((event, event.publish()?))
-    }
 }
 
 /// The state of a subscriber's library.
@@ -48,8 +40,8 @@ pub(super) struct Inbox {
     got_retained: bool,
     got_live: bool,
     /// When a message of its own without the retain flag last came back to it.
-    marker_at: Option<Duration>,
-    has_left_at_marker: bool,
+    fence_at: Option<Duration>,
+    has_left_at_fence: bool,
     pub has_sent_disconnect: bool,
 }
 
@@ -66,9 +58,9 @@ impl Inbox {
     }
 
     /// Whether the client has read retained messages, and has left before any other came. Or it has
-    /// left at its *marker*: a message to itself, which shows that all retained ones have arrived.
+    /// left at its *fence*: a message to itself, which shows that all retained ones have arrived.
     pub(super) fn has_only_fetched_a_state(&self) -> bool {
-        self.has_left_at_marker || (self.got_retained && !self.got_live && self.has_sent_disconnect)
+        self.has_left_at_fence || (self.got_retained && !self.got_live && self.has_sent_disconnect)
     }
 }
 
@@ -125,21 +117,21 @@ impl Ledger {
             Some(Packet::Disconnect(_)) => {
                 let inbox = &mut subscriber.inbox;
                 inbox.has_sent_disconnect = true;
-                inbox.has_left_at_marker =
-                    inbox.marker_at.is_some_and(|at| self.now <= at + MARKER_TIME);
+                inbox.has_left_at_fence =
+                    inbox.fence_at.is_some_and(|at| self.now <= at + FENCE_TIME);
             }
             _ => {}
         }
     }
 
     fn read(&mut self, id: SubscriberId, arrival: &Arrival) {
-        let Some((event, publish)) = arrival.packet() else { return };
+        let Some((event, publish)) = arrival.entry.publish() else { return };
         let Some(subscriber) = self.book.subscribers.get_mut(id) else { return };
         let message = arrival.delivery.and_then(|(key, _)| self.messages.get(key));
         let inbox = &mut subscriber.inbox;
         if message.is_some_and(|it| !it.retain && it.publisher_key() == subscriber.account.session)
         {
-            inbox.marker_at = Some(self.now);
+            inbox.fence_at = Some(self.now);
         }
         inbox.got_retained |= publish.retain;
         inbox.got_live |= !publish.retain;
@@ -156,7 +148,7 @@ impl Ledger {
     }
 
     pub(super) fn count_receipt(&mut self, client: SubscriberId, arrival: &Arrival) {
-        let Some((event, publish)) = arrival.packet() else { return };
+        let Some((event, publish)) = arrival.entry.publish() else { return };
         let key = self.book.items.key_of(arrival.journey);
         let Some(message) = self.book.items.get(key) else {
             return self.keep_early_will(client, arrival);

@@ -1,23 +1,15 @@
 //! Finds the hop on which a message was repeated, when a subscriber gets it again.
 
-use std::sync::Arc;
-
 use twinboard_messaging::mqtt::QoS;
 
 use super::items::Published;
-use crate::trace::{Entry, Event, PacketEvent};
+use crate::trace::PacketEvent;
 use crate::verdict::account::{HopCause, Reason, Repeat, Via};
+use crate::verdict::ledger::message::arrived_publishes;
 use crate::verdict::ledger::{Delivery, Ledger, Message};
 
 /// This many hops of a message are searched. One in a loop has no first.
 const MAX_HOPS: usize = 100;
-
-fn arrived_publishes(entries: &[Arc<Entry>]) -> impl Iterator<Item = &PacketEvent> {
-    entries.iter().filter_map(|entry| match &entry.event {
-        Event::Packet(event) if entry.event.is_arrived_publish() => Some(event),
-        _ => None,
-    })
-}
 
 /// Why a PUBLISH that repeats an earlier one on its hop was passed on again.
 fn reason_of_resend(event: &PacketEvent) -> Repeat {
@@ -39,14 +31,11 @@ impl Ledger {
 
     /// A cause on the hop that has brought a message to its broker.
     pub(super) fn cause_before(&self, message: &Message, reason: Reason) -> HopCause {
-        match self.behind_bridge(&message.publisher_key()) {
-            Some((from, cable)) => HopCause {
-                reason,
-                broker: from.clone(),
-                via: self.via_bridge(cable, &message.broker),
-            },
-            None => HopCause { reason, broker: message.broker.clone(), via: Via::Publisher },
-        }
+        let (broker, via) = match self.behind_bridge(&message.publisher_key()) {
+            Some((from, cable)) => (from, self.via_bridge(cable, &message.broker)),
+            None => (&message.broker, Via::Publisher),
+        };
+        HopCause { reason, broker: broker.clone(), via }
     }
 
     /// The cause, if a delivery has just brought a retained copy that a bridge has sent.
@@ -83,12 +72,10 @@ impl Ledger {
     fn has_come_after_loss_with_qos0(&self, message: &Message) -> bool {
         let parent = message.parent.and_then(|key| self.messages.get(key));
         parent.into_iter().flat_map(|parent| &parent.deliveries).any(|delivery| {
-            let is_lost = |entry: &Arc<Entry>| {
-                matches!(&entry.event, Event::Packet(packet) if !packet.outcome.arrived())
-            };
+            let mut packets = delivery.packets.iter().filter_map(|entry| entry.packet_event());
             delivery.child == Some(message.key)
                 && delivery.qos == QoS::AtMostOnce
-                && delivery.packets.iter().any(is_lost)
+                && packets.any(|packet| !packet.outcome.arrived())
         })
     }
 
@@ -114,7 +101,7 @@ impl Ledger {
                 Repeat::SentAgain
             });
         };
-        let mut earlier = arrived_publishes(&delivery.packets);
+        let mut earlier = arrived_publishes(&delivery.packets).filter_map(|it| it.packet_event());
         if event.repeated || earlier.any(|old| old.connection.number != event.connection.number) {
             return on_last_hop(reason_of_resend(event));
         }

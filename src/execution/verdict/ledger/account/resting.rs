@@ -17,7 +17,7 @@ use super::search::{Finding, Search};
 use crate::trace::{Endpoint, Event};
 use crate::verdict::account::{HopCause, Reason, SubscriberId, Via, Wait};
 use crate::verdict::journey::JourneyKey;
-use crate::verdict::ledger::{DeliveryStatus, Ledger, MessageKey, Session, SessionKey};
+use crate::verdict::ledger::{DeliveryStatus, Ledger, MessageKey, SessionKey};
 
 /// An item is examined when it has been open for this time. Most have arrived by then.
 const REST_AFTER: Duration = Duration::from_millis(100);
@@ -74,7 +74,7 @@ impl Ledger {
         let search = Search::new(self, None);
         let mut found = Vec::new();
         for key in keys {
-            for (item, finding) in search.open_items(key) {
+            for (item, finding) in search.open_items(key, None) {
                 if let Finding::Cause(cause) = finding
                     && let Some(queue) = self.only_queue_of(key, item, &cause)
                     && !connected.contains(queue)
@@ -129,9 +129,7 @@ impl Ledger {
     pub(crate) fn rest_messages(&mut self) {
         // A delivery to these can stop waiting without a new connection.
         let mut connecting = self.connected_sessions();
-        connecting.retain(|key| {
-            self.is_diverged(&key.broker) || !self.find_session(key).is_some_and(Session::is_online)
-        });
+        connecting.retain(|key| self.is_diverged(&key.broker) || !self.is_online(key));
         let mut sessions = Vec::new();
         let resting = self.messages.awake().filter_map(|message| {
             let mut deliveries = 0;

@@ -12,7 +12,7 @@ use super::hop::Hop;
 use super::items::{Attempt, Item, Published};
 use super::subscribers::{Identity, Subscriber};
 use super::will_hop::WillHop;
-use crate::trace::{Endpoint, Event, PacketEvent, PacketOutcome};
+use crate::trace::{Endpoint, PacketEvent, PacketOutcome};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Doubt, HopCause, Miss, Outcome, Reason, SubscriberId, Via, Wait};
 use crate::verdict::journey::{JourneyKey, Refusal};
@@ -85,7 +85,7 @@ impl Receiver<'_> {
         let broker = &self.session.broker;
         if self.has_lost_session_without_disk(ledger, entry) {
             Miss::NoPersistence
-        } else if ledger.restarts.has_ended_unsaved(broker) && ledger.pairs.get(broker).is_none() {
+        } else if ledger.restarts.has_ended_unsaved(broker) && !ledger.pairs.contains_key(broker) {
             Miss::NotSavedYet
         } else {
             Miss::StateLost
@@ -136,13 +136,8 @@ impl<'a> Search<'a> {
         attempts.all(|attempt| self.record(attempt).is_none())
     }
 
-    /// The open items of a message, and what has become of each.
-    pub(super) fn open_items(&self, key: JourneyKey) -> impl Iterator<Item = (&'a Item, Finding)> {
-        self.open_items_of(key, None)
-    }
-
-    /// The same for all subscribers, or for `only` one.
-    pub(super) fn open_items_of(
+    /// The open items of a message, or those of `only` one subscriber, and what has become of each.
+    pub(super) fn open_items(
         &self,
         key: JourneyKey,
         only: Option<SubscriberId>,
@@ -225,7 +220,8 @@ impl Walk<'_> {
         if stop == 0
             && let Some(will) = &record.will
         {
-            let finding = WillHop::new(search.ledger, attempt.journey, record, will, to).finding();
+            let finding =
+                WillHop { ledger: search.ledger, key: attempt.journey, record, will, to }.finding();
             return Some(to.unless_leaving(attempt.journey.0, finding));
         }
         let place = &attempt.reach.stops[stop];
@@ -282,10 +278,10 @@ impl Walk<'_> {
             return None;
         }
         let entry = self.search.ledger.entries.get(*self.record.lost_attempts.last()?)?;
-        let Event::Packet(event) = &entry.event else { return None };
+        let (event, publish) = entry.publish()?;
         let is_dropped = event.outcome == PacketOutcome::Dropped;
         let is_open = self.search.ledger.tracker().connection(event.connection.number).is_some();
-        Some(self.on_first_hop(match event.publish()?.qos {
+        Some(self.on_first_hop(match publish.qos {
             QoS::AtMostOnce if is_dropped => Reason::Miss(Miss::Qos0Dropped),
             QoS::AtMostOnce => Reason::Miss(Miss::Qos0Offline),
             _ if is_dropped && is_open => Reason::Wait(Wait::Stalled),
@@ -360,18 +356,13 @@ impl Walk<'_> {
     fn with_sender(&mut self, stop: usize, message: &Message) -> Option<Finding> {
         let ledger = self.search.ledger;
         let connection = ledger.tracker().connection(message.last_publish()?.connection.number);
-        if let Some(connection) = connection
-            && message.refused.is_none()
-        {
-            let wait = if connection.dropped { Wait::Stalled } else { Wait::InFlight };
-            return Some(Finding::Cause(ledger.cause_before(message, Reason::Wait(wait))));
-        }
         // With QoS 0, a client may leave before its broker has read the message.
-        let may_be_read = stop == 0 && message.packet_id.is_none() && message.refused.is_none();
-        if may_be_read || is_frozen(ledger, message) {
-            return Some(Finding::Cause(
-                ledger.cause_before(message, Reason::Wait(Wait::InFlight)),
-            ));
+        let may_be_read = connection.is_some() || (stop == 0 && message.packet_id.is_none());
+        let is_under_way = may_be_read && message.refused.is_none();
+        if is_under_way || is_frozen(ledger, message) {
+            let is_stalled = is_under_way && connection.is_some_and(|open| open.dropped);
+            let wait = if is_stalled { Wait::Stalled } else { Wait::InFlight };
+            return Some(Finding::Cause(ledger.cause_before(message, Reason::Wait(wait))));
         }
         if stop > 0 {
             return self.arriving(stop);

@@ -6,17 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::system::{CableName, NodeName};
-use twinboard_messaging::mqtt::{Filter, Topic, TopicIndex, TopicSet};
+use twinboard_messaging::mqtt::{Filter, Topic};
 
 use super::receipts::Inbox;
 use crate::verdict::account::{SubscriberAccount, SubscriberId, SubscriberName};
 use crate::verdict::journey::JourneyKey;
+use crate::verdict::ledger::filter_index::FilterIndex;
 use crate::verdict::tracker::{SessionKey, TrackedConnection};
 
 /// This many clients that have left keep accounts of their own. Older ones are summed up.
 const MAX_DEPARTED: usize = 200;
-/// The number of filters that can be added to a new index in any case.
-const MIN_ROOM: usize = 64;
 /// The id of [`SubscriberName::Former`], which comes last.
 const FORMER: SubscriberId = SubscriberId(u64::MAX);
 
@@ -84,9 +83,7 @@ pub(super) struct Subscribers {
     all: BTreeMap<SubscriberId, Subscriber>,
     by_identity: BTreeMap<Identity, SubscriberId>,
     by_connection: BTreeMap<u64, SubscriberId>,
-    /// It keeps ended subscriptions until it is built again, after `room` further filters.
-    index: Arc<TopicIndex<SubscriberId>>,
-    room: usize,
+    index: Arc<FilterIndex<SubscriberId>>,
     /// Those whose sessions have ended, oldest first. Some may have come back.
     departed: VecDeque<SubscriberId>,
     former: Option<SubscriberAccount>,
@@ -108,6 +105,15 @@ impl Subscribers {
 
     pub(super) fn find(&self, identity: &Identity) -> Option<SubscriberId> {
         self.by_identity.get(identity).copied()
+    }
+
+    pub(super) fn of_program(&self, program: &NodeName) -> Option<SubscriberId> {
+        self.find(&Identity::Program(program.clone()))
+    }
+
+    /// The filters of a subscriber, each with the option No Local.
+    pub(super) fn filters_of(&self, id: SubscriberId) -> BTreeMap<Filter, bool> {
+        self.get(id).map(|subscriber| subscriber.filters.clone()).unwrap_or_default()
     }
 
     pub(super) fn on_connection(&self, number: u64) -> Option<SubscriberId> {
@@ -175,28 +181,15 @@ impl Subscribers {
 
     pub(super) fn add_filter(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
         let Some(subscriber) = self.all.get_mut(&id) else { return };
-        if subscriber.filters.insert(filter.clone(), no_local).is_some() {
-            return;
+        if subscriber.filters.insert(filter.clone(), no_local).is_none() {
+            let all = self.all.iter().map(|(id, subscriber)| (*id, subscriber.filters.keys()));
+            Arc::make_mut(&mut self.index).add(id, filter, || FilterIndex::of(all));
         }
-        if self.room > 0 {
-            self.room -= 1;
-            return Arc::make_mut(&mut self.index).insert(&TopicSet::of(filter), id);
-        }
-        let mut index = TopicIndex::default();
-        self.room = MIN_ROOM + self.all.len();
-        for (id, subscriber) in &self.all {
-            for filter in subscriber.filters.keys() {
-                index.insert(&TopicSet::of(filter), *id);
-                self.room += 1;
-            }
-        }
-        self.index = Arc::new(index);
     }
 
     /// All subscribers with a filter that matches, at any broker, and possibly some that had one.
     pub(super) fn candidates(&self, topic: &Topic) -> impl Iterator<Item = &Subscriber> + use<'_> {
-        let ids: BTreeSet<_> = self.index.covering(&TopicSet::only(topic)).into_iter().collect();
-        ids.into_iter().filter_map(|id| self.get(*id))
+        self.index.candidates(topic).into_iter().filter_map(|id| self.get(*id))
     }
 
     /// Notes that a subscriber has left, and sums up the one that has left longest ago.

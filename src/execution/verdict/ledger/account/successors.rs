@@ -1,6 +1,8 @@
 //! Counts what a *successor* receives for the built-in program whose place it has taken. A successor
 //! is a client from outside with the client id of a program that does not run.
 
+use std::collections::BTreeMap;
+
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::mqtt::Filter;
 
@@ -21,17 +23,16 @@ impl Ledger {
 
         // While both ran, or before its CONNACK, the client may have subscribed under its own name.
         let as_client = Identity::Session(SessionKey::clone(&connection.session));
-        let mut own_filters = Vec::new();
+        let mut own_filters = BTreeMap::new();
         if let Some(client) = self.book.subscribers.find(&as_client) {
-            own_filters = self.wanted_filters(client);
-            let filters: Vec<_> = own_filters.iter().map(|(filter, _)| filter.clone()).collect();
-            self.remove_interests(client, &filters);
+            own_filters = self.book.subscribers.filters_of(client);
+            self.keep_interests(client, |_| false);
         }
         // A new session has none of the program's subscriptions.
         if !connection.may_be_resumed() {
             self.keep_interests(id, |_| false);
         }
-        let was_built_in = !self.was_succeeded(id, program);
+        let was_built_in = !self.had_successor(id, program);
         let name = SubscriberName::Program(program.clone());
         self.book.subscribers.attach(id, identity, name, &connection);
         // The built-in program has taken a QoS 2 message at its PUBLISH. The PUBREL adds no receipt.
@@ -46,28 +47,23 @@ impl Ledger {
     }
 
     /// A built-in program that connects after a successor does not want that client's other topics.
-    pub(super) fn end_interests_of_successor(&mut self, id: SubscriberId, program: &NodeName) {
-        if self.was_succeeded(id, program)
+    pub(super) fn end_interests_of_successor(&mut self, program: &NodeName) {
+        if let Some(id) = self.book.subscribers.of_program(program)
+            && self.had_successor(id, program)
             && let Some(own) = self.system.subscribers.get(program).map(|it| it.filters.clone())
         {
             self.keep_interests(id, |filter| own.contains(filter));
         }
     }
 
-    /// Whether the program's last connection was not its own. Its cable has its name.
-    fn was_succeeded(&self, id: SubscriberId, program: &NodeName) -> bool {
+    /// Whether the program's last connection was that of a successor. Its own cable has its name.
+    fn had_successor(&self, id: SubscriberId, program: &NodeName) -> bool {
         let login = self.book.subscribers.get(id).and_then(|subscriber| subscriber.login.as_ref());
         login.is_some_and(|login| login.cable.as_str() != program.as_str())
     }
 
-    /// The filters of a subscriber, each with the option No Local.
-    fn wanted_filters(&self, id: SubscriberId) -> Vec<(Filter, bool)> {
-        let subscriber = self.book.subscribers.get(id);
-        subscriber.into_iter().flat_map(|subscriber| subscriber.filters.clone()).collect()
-    }
-
     fn keep_interests(&mut self, id: SubscriberId, is_kept: impl Fn(&Filter) -> bool) {
-        let filters = self.wanted_filters(id).into_iter().map(|(filter, _)| filter);
+        let filters = self.book.subscribers.filters_of(id).into_keys();
         let ended: Vec<_> = filters.filter(|filter| !is_kept(filter)).collect();
         self.remove_interests(id, &ended);
     }

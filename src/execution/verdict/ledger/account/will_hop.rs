@@ -5,7 +5,7 @@ use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::QoS;
 
 use super::search::{Finding, Receiver};
-use crate::trace::{Event, PacketOutcome};
+use crate::trace::PacketOutcome;
 use crate::verdict::account::{Doubt, HopCause, Miss, Reason, SubscriberName, Wait};
 use crate::verdict::journey::{HopState, JourneyKey, Loss};
 use crate::verdict::ledger::journey_log::{JourneyRecord, PublishedWill};
@@ -13,24 +13,14 @@ use crate::verdict::ledger::{Ledger, Session};
 
 /// The way of a will from its first broker to a receiver that has not got it.
 pub(super) struct WillHop<'a> {
-    ledger: &'a Ledger,
-    key: JourneyKey,
-    record: &'a JourneyRecord,
-    will: &'a PublishedWill,
-    to: &'a Receiver<'a>,
+    pub ledger: &'a Ledger,
+    pub key: JourneyKey,
+    pub record: &'a JourneyRecord,
+    pub will: &'a PublishedWill,
+    pub to: &'a Receiver<'a>,
 }
 
-impl<'a> WillHop<'a> {
-    pub(super) fn new(
-        ledger: &'a Ledger,
-        key: JourneyKey,
-        record: &'a JourneyRecord,
-        will: &'a PublishedWill,
-        to: &'a Receiver<'a>,
-    ) -> Self {
-        Self { ledger, key, record, will, to }
-    }
-
+impl WillHop<'_> {
     pub(super) fn finding(&self) -> Finding {
         let Self { ledger, will, to, .. } = *self;
         let reason = match to.subscriber.map(|subscriber| &subscriber.account.name) {
@@ -120,8 +110,7 @@ impl<'a> WillHop<'a> {
     /// Whether a cable has dropped its last PUBLISH.
     fn is_dropped(&self) -> bool {
         let copy = self.record.copies.iter().rfind(|copy| copy.to == *self.to.session);
-        copy.and_then(|copy| self.ledger.entries.get(copy.entry)).is_some_and(|entry| {
-            matches!(&entry.event, Event::Packet(it) if it.outcome == PacketOutcome::Dropped)
-        })
+        let packet = copy.and_then(|copy| self.ledger.entries.get(copy.entry)?.packet_event());
+        packet.is_some_and(|packet| packet.outcome == PacketOutcome::Dropped)
     }
 }

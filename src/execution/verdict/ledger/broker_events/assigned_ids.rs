@@ -59,14 +59,7 @@ impl AssignedIds {
     }
 
     /// The ledger's name of the client to which a broker has given this id.
-    pub(in crate::verdict::ledger) fn get(
-        &self,
-        broker: &Endpoint,
-        client: &ClientId,
-    ) -> Option<&ClientId> {
-        if self.names.is_empty() {
-            return None;
-        }
-        self.names.get(&SessionKey { broker: broker.clone(), client: client.clone() })
+    pub(in crate::verdict::ledger) fn get(&self, assigned: &SessionKey) -> Option<&ClientId> {
+        self.names.get(assigned)
     }
 }

@@ -47,7 +47,7 @@ impl Ledger {
             }
             // What a client without an id gets is found by its content.
             BrokerEvent::Sent { client, .. } | BrokerEvent::Queued { client, .. }
-                if self.assigned_ids.get(board, client).is_some() => {}
+                if self.assigned_ids.get(&key_of(client)).is_some() => {}
             BrokerEvent::TakenOut { message, becomes, .. } => {
                 self.messages.add_number(board, *message, *becomes);
             }
@@ -92,23 +92,28 @@ impl Ledger {
             }
             BrokerEvent::Published { message, packet, client, topic, .. } => {
                 broker.first_number.get_or_insert(*message);
+                let Some(client) = client else { return };
                 // A message of a client that has come without a packet is its will.
-                if let (None, Some(client)) = (packet, client) {
-                    let owner =
-                        key_of(self.assigned_ids.of_last_ended(board, client).unwrap_or(client));
-                    self.record_will(&owner, event, entry);
-                }
-                if let Some(key) =
-                    self.record_number(board, *message, topic, packet.as_deref(), client.as_ref())
-                {
+                let Some(packet) = packet else {
+                    let owner = self.assigned_ids.of_last_ended(board, client).unwrap_or(client);
+                    return self.record_will(&key_of(owner), event, entry);
+                };
+                if let Some(key) = self.record_number(&key_of(client), *message, topic, packet) {
                     Recorder::of(self).tag_with_message(entry, key);
                 }
             }
             BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),
-            BrokerEvent::Outdated { client, topic, newest } => {
-                self.record_outdated(board, client, topic, *newest);
+            // A peer's retained message is not newer than the broker's own. The broker ignores it,
+            // or sends the newest one again after it.
+            BrokerEvent::Outdated { client, topic, newest: None } => {
+                self.reject_published(&key_of(client), topic, None);
             }
-            BrokerEvent::SessionExpired { client } => self.session_expired(board, client, entry),
+            BrokerEvent::Outdated { newest: Some(number), .. } => {
+                if let Some(key) = self.messages.key_by_number(board, *number) {
+                    self.count_forward(key);
+                }
+            }
+            BrokerEvent::SessionExpired { client } => self.session_expired(&key_of(client), entry),
             _ => {}
         }
     }
@@ -132,8 +137,9 @@ impl Ledger {
     /// number), or does not give it to one session.
     fn record_drop(&mut self, board: &Endpoint, event: &BrokerEvent, entry: &Arc<Entry>) {
         let BrokerEvent::Dropped { message, client, topic, reason, .. } = event else { return };
-        let client = &self.assigned_ids.get(board, client).unwrap_or(client).clone();
-        let session = SessionKey { broker: board.clone(), client: client.clone() };
+        let mut session = SessionKey { broker: board.clone(), client: client.clone() };
+        session.client = self.assigned_ids.get(&session).unwrap_or(client).clone();
+        let client = &session.client;
         if message.is_none() && !is_brokers_own(topic) {
             self.causes.dropped(&session, topic, *reason);
         }
@@ -145,7 +151,7 @@ impl Ledger {
             }
             // MQTT allows it: the settings of the broker do not let this client publish this.
             (None, DropReason::NotAllowed | DropReason::ReservedTopic | DropReason::Service) => {
-                self.reject_published(board, client, topic, Some(Reason::NotAuthorized));
+                self.reject_published(&session, topic, Some(Reason::NotAuthorized));
             }
             _ => {
                 if message.is_some() && *reason == DropReason::TooLarge {
@@ -156,7 +162,7 @@ impl Ledger {
                         )
                     });
                 }
-                self.refuse_delivery(board, *message, client, topic, *reason, entry);
+                self.refuse_delivery(&session, *message, topic, *reason, entry);
                 if message.is_none()
                     && let Some(key) = self.messages.next_unreported(board, client, topic)
                 {
@@ -180,33 +186,9 @@ impl Ledger {
         }
     }
 
-    /// Records that a native broker got a retained message from a peer that is not newer than its
-    /// own: it ignores the message, or sends the newest one again after it.
-    fn record_outdated(
-        &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-        newest: Option<MessageId>,
-    ) {
-        if let Some(number) = newest {
-            if let Some(key) = self.messages.key_by_number(broker, number) {
-                self.count_forward(key);
-            }
-            return;
-        }
-        self.reject_published(broker, client, topic, None);
-    }
-
     /// Records that a native broker gives a message of this client to nobody.
-    fn reject_published(
-        &mut self,
-        broker: &Endpoint,
-        client: &ClientId,
-        topic: &Topic,
-        reason: Option<Reason>,
-    ) {
-        if let Some(key) = self.messages.next_unreported(broker, client, topic) {
+    fn reject_published(&mut self, from: &SessionKey, topic: &Topic, reason: Option<Reason>) {
+        if let Some(key) = self.messages.next_unreported(&from.broker, &from.client, topic) {
             self.reject_message(key, reason);
         }
     }
@@ -214,15 +196,14 @@ impl Ledger {
     /// Records that a native broker refused a message for one session.
     fn refuse_delivery(
         &mut self,
-        broker: &Endpoint,
+        to: &SessionKey,
         number: Option<MessageId>,
-        client: &ClientId,
         topic: &Topic,
         reason: DropReason,
         entry: &Arc<Entry>,
     ) {
-        let key = SessionKey { broker: broker.clone(), client: client.clone() };
-        self.session(&key).may_resend_retained = true;
+        let SessionKey { broker, client } = to;
+        self.session(to).may_resend_retained = true;
         let numbered = number.and_then(|number| self.messages.key_by_number(broker, number));
         let open_delivery = |message: &Message| {
             message.deliveries.iter().position(|delivery| {
@@ -240,12 +221,12 @@ impl Ledger {
         let found = numbered
             .and_then(|key| Some((key, open_delivery(self.messages.get(key)?)?)))
             .or_else(newest);
-        let Some((message, index)) = found else { return };
-        if let Some(message) = self.messages.get_mut(message) {
-            message.deliveries[index].progress = DeliveryProgress::Refused(reason);
-            message.deliveries[index].packets.push(Arc::clone(entry));
+        let Some(found) = found else { return };
+        if let Some(delivery) = self.messages.delivery_mut(found) {
+            delivery.progress = DeliveryProgress::Refused(reason);
+            delivery.packets.push(Arc::clone(entry));
         }
-        self.wake_items_of(message);
-        self.close_delivery(&key, (message, index));
+        self.wake_items_of(found.0);
+        self.close_delivery(to, found);
     }
 }

@@ -30,9 +30,6 @@ use crate::verdict::shared_map::SharedMap;
 /// The limit for each table of things that may never be looked up.
 const MAX_WAITING: usize = 1_000;
 
-/// The number of successors' connections that are remembered.
-const MAX_SUCCESSORS: usize = 1000;
-
 /// The recorded data of all journeys. Each snapshot has a cheap copy of it.
 #[derive(Debug, Clone, Default)]
 pub(super) struct JourneyLog {
@@ -173,23 +170,11 @@ pub(super) struct SentCopy {
 }
 
 impl JourneyLog {
-    /// Who has sent a packet. A successor stands for the program whose place it has taken.
-    pub(super) fn sender_of(&self, packet: &PacketEvent) -> Endpoint {
+    /// The sender or the receiver of a packet. A successor stands for the program whose place it has taken.
+    pub(super) fn stand_in(&self, packet: &PacketEvent, end: &Endpoint) -> Endpoint {
         match self.successors.get(&packet.connection.number) {
-            Some(program) if packet.direction == Direction::Out => {
-                Endpoint::Program(program.clone())
-            }
-            _ => packet.sender().clone(),
-        }
-    }
-
-    /// To whom a packet goes, with a successor as in [`Self::sender_of`].
-    pub(super) fn receiver_of(&self, packet: &PacketEvent) -> Endpoint {
-        match self.successors.get(&packet.connection.number) {
-            Some(program) if packet.direction == Direction::In => {
-                Endpoint::Program(program.clone())
-            }
-            _ => packet.receiver().clone(),
+            Some(program) if *end == packet.connection.dialer => Endpoint::Program(program.clone()),
+            _ => end.clone(),
         }
     }
 
@@ -244,7 +229,7 @@ impl RecordedJourneys {
     /// From now on, the messages of this connection count as those of `program`.
     pub(super) fn note_successor(&mut self, connection: u64, program: NodeName) {
         let successors = Arc::make_mut(&mut self.log.successors);
-        if successors.len() == MAX_SUCCESSORS {
+        if successors.len() == MAX_WAITING {
             successors.pop_first();
         }
         successors.insert(connection, program);

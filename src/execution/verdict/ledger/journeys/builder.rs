@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use twinboard_messaging::mqtt::{Direction, QoS};
 
-use super::{Journeys, packet};
+use super::Journeys;
 use crate::trace::{BridgeFacts, Endpoint, Entry, PacketEvent};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, Visit};
 use crate::verdict::ledger::journey_log::{JourneyRecord, SentCopy};
@@ -47,8 +47,10 @@ impl Journeys {
         }
         let mut numbers =
             record.lost_attempts.iter().chain(record.copies.iter().map(|copy| &copy.entry));
-        let publish = numbers.find_map(|number| packet(self.entries.get(*number)?)?.publish());
-        publish.map(|publish| &publish.payload).or(record.will.as_ref().map(|will| &will.payload))
+        let publish = numbers.find_map(|number| self.entries.get(*number)?.publish());
+        publish
+            .map(|(_, publish)| &publish.payload)
+            .or(record.will.as_ref().map(|will| &will.payload))
     }
 }
 
@@ -82,7 +84,7 @@ impl JourneyBuilder<'_> {
             .cloned()
             .collect();
         entries.sort_by_key(|entry| entry.number);
-        let Some(first) = entries.first().and_then(|entry| packet(entry)) else { return };
+        let Some(first) = entries.first().and_then(|entry| entry.packet_event()) else { return };
         let cable = first.connection.cable.clone();
         let qos = first.publish().map_or(QoS::AtMostOnce, |publish| publish.qos);
         let state = match (message, self.record.is_resent) {
@@ -102,9 +104,8 @@ impl JourneyBuilder<'_> {
         let (broker, qos, retain) = if let Some(will) = &record.will {
             (&will.broker, will.qos, will.retain)
         } else if !record.copies.is_empty()
-            && let Some(first_copy) =
-                self.journeys.entries.get(entry).and_then(|entry| packet(entry))
-            && let Some(publish) = first_copy.publish()
+            && let Some(first) = self.journeys.entries.get(entry)
+            && let Some((first_copy, publish)) = first.publish()
         {
             (first_copy.sender(), publish.qos, publish.retain)
         } else {
@@ -162,7 +163,7 @@ impl JourneyBuilder<'_> {
         let Some(first) = message.incoming_packets.first() else { return };
         let brought = |hop: &Hop| hop.entries.iter().any(|entry| entry.number == first.number);
         self.journey.visits.push(Visit {
-            broker: packet(first).map_or(&message.broker, PacketEvent::receiver).clone(),
+            broker: first.packet_event().map_or(&message.broker, PacketEvent::receiver).clone(),
             topic: message.topic.clone(),
             qos: message.qos,
             retain: message.retain,
@@ -176,7 +177,9 @@ impl JourneyBuilder<'_> {
         });
         let refusal = self.record.refusal_of(message);
         if let Some(refusal) = refusal {
-            self.journey.hops.push(self.dead_end(Receiver::Nobody, HopState::Refused(refusal)));
+            let end =
+                self.dead_end(self.current_visit(), Receiver::Nobody, HopState::Refused(refusal));
+            self.journey.hops.push(end);
         }
         // A refused message has only the deliveries that were begun before.
         let is_begun = |delivery: &&Delivery| {
@@ -212,14 +215,14 @@ impl JourneyBuilder<'_> {
             rule: delivery.rule.clone(),
             is_retained: delivery.as_retained,
             is_inferred: !delivery.exact
-                && delivery.packets.iter().any(|entry| packet(entry).is_some()),
+                && delivery.packets.iter().any(|entry| entry.packet_event().is_some()),
             entries: delivery.packets.clone(),
             ..Hop::new(Some(self.current_visit()), to, delivery.topic.clone(), delivery.qos, state)
         }
     }
 
     fn receiver(&self, session: &SessionKey, entries: &[Arc<Entry>]) -> Receiver {
-        let first = entries.iter().find_map(|entry| packet(entry));
+        let first = entries.iter().find_map(|entry| entry.packet_event());
         let mut bridges = self.record.bridges.of(session);
         match bridges.find_map(|bridge| Some((bridge, bridge.other_end(session)?))) {
             Some((bridge, to)) => Receiver::Bridge {
@@ -249,8 +252,8 @@ impl JourneyBuilder<'_> {
             self.record.copies.iter().filter(|copy| copy.message == message)
         {
             let Some(entry) = self.journeys.entries.get(*entry) else { continue };
-            let Some(event) = packet(entry) else { continue };
-            let Some((publish, topic)) = event.publish().zip(event.topic()) else { continue };
+            let Some((event, publish)) = entry.publish() else { continue };
+            let Some(topic) = event.topic() else { continue };
             let state = if event.outcome.arrived() {
                 HopState::Delivered
             } else if publish.qos == QoS::AtMostOnce {
@@ -313,12 +316,8 @@ impl JourneyBuilder<'_> {
         }
     }
 
-    /// A hop without packets, which says why the message does not go on from the current visit.
-    fn dead_end(&self, to: Receiver, state: HopState) -> Hop {
-        self.dead_end_at(self.current_visit(), to, state)
-    }
-
-    fn dead_end_at(&self, visit: usize, to: Receiver, state: HopState) -> Hop {
+    /// A hop without packets, which says why the message does not go on from a visit.
+    fn dead_end(&self, visit: usize, to: Receiver, state: HopState) -> Hop {
         let Visit { topic, qos, .. } = &self.journey.visits[visit];
         Hop::new(Some(visit), to, topic.clone(), *qos, state)
     }
@@ -352,7 +351,7 @@ impl JourneyBuilder<'_> {
                 } else {
                     HopState::UnknownSubscriptions
                 };
-                ends.push(self.dead_end_at(index, Receiver::Nobody, state));
+                ends.push(self.dead_end(index, Receiver::Nobody, state));
             }
             let bridges = self.record.bridges.all.iter();
             ends.extend(
@@ -390,6 +389,6 @@ impl JourneyBuilder<'_> {
             session: session.clone(),
         };
         let state = HopState::NoRule { direction, local: bridge.local.clone() };
-        Some(self.dead_end_at(index, to, state))
+        Some(self.dead_end(index, to, state))
     }
 }

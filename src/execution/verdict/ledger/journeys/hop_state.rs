@@ -8,7 +8,6 @@ use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::QoS;
 
-use super::packet;
 use crate::trace::Endpoint;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{HopState, Loss};
@@ -44,7 +43,11 @@ impl HopStates {
     pub(in crate::verdict::ledger) fn of(ledger: &Ledger) -> Self {
         let mut sessions = BTreeMap::new();
         let mut queue_lengths = BTreeMap::new();
+        let mut reporting = BTreeSet::new();
         for (broker, state) in ledger.brokers.iter() {
+            if state.reports_refusals {
+                reporting.insert(broker.clone());
+            }
             for (client, session) in &state.sessions {
                 if !session.pending.is_empty() || !session.outgoing.is_empty() {
                     let key = SessionKey { broker: broker.clone(), client: client.clone() };
@@ -58,13 +61,7 @@ impl HopStates {
             queue_lengths: Arc::new(queue_lengths),
             stalled: ledger.stalled().map(|(number, cable)| (number, cable.clone())).collect(),
             doubts: ledger.doubts.clone(),
-            reporting: ledger
-                .brokers
-                .iter()
-                .map(|(broker, _)| broker)
-                .filter(|broker| ledger.brokers.reports(broker))
-                .cloned()
-                .collect(),
+            reporting,
             open_connections: ledger.tracker().connections().map(|open| open.ends.number).collect(),
             connecting: ledger
                 .tracker()
@@ -79,8 +76,7 @@ impl HopStates {
                 .collect(),
             awaiting_standby: ledger
                 .pairs
-                .iter()
-                .map(|(broker, _)| broker)
+                .keys()
                 .filter(|broker| ledger.awaits_standby(broker))
                 .cloned()
                 .collect(),
@@ -238,7 +234,7 @@ impl HopStates {
         }
         // Mosquitto forwards a message with QoS 2 only after its PUBREL.
         if message.qos == QoS::ExactlyOnce && delivery.due.is_none() {
-            let incoming = packet(message.incoming_packets.last()?)?;
+            let incoming = message.incoming_packets.last()?.packet_event()?;
             return stalled.get(&incoming.connection.number);
         }
         None

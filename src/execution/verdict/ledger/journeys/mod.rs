@@ -11,6 +11,7 @@ use std::time::Duration;
 
 pub(super) use self::hop_state::HopStates;
 use twinboard_configuration::system::name::{CableName, HostName};
+use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::fence::is_internal;
 
@@ -18,7 +19,7 @@ use super::account::SharedItems;
 use super::journey_log::{JourneyLog, JourneyRecord};
 use super::message::RECENT;
 use super::{Ledger, Message, MessageKey, SessionKey};
-use crate::trace::{Endpoint, Entry, EntryLog, Event, PacketEvent};
+use crate::trace::{Endpoint, Entry, EntryLog, PacketEvent};
 use crate::verdict::account::{Account, Exception, Receipts, SubscriberAccount};
 use crate::verdict::journey::{JourneyKey, Origin};
 use crate::verdict::shared_map::SharedMap;
@@ -50,38 +51,36 @@ pub(crate) struct Publication<'a> {
     pub may_be_old: bool,
 }
 
-impl JourneyLog {
-    pub(super) fn published_with(&self, entry: &Entry) -> Option<u64> {
-        let JourneyKey(first) = self.key_of(entry)?;
-        match self.records.get(first)?.origin {
+impl Ledger {
+    /// The journey of a PUBLISH that the ledger has recorded.
+    pub(crate) fn journey_of(&self, entry: &Entry) -> Option<JourneyKey> {
+        self.journeys.log().key_of(entry)
+    }
+
+    /// The number of the entry with which a client first published the message in `entry`. `None`
+    /// if that was before all that the ledger remembers.
+    pub(crate) fn published_with(&self, entry: &Entry) -> Option<u64> {
+        let JourneyKey(first) = self.journey_of(entry)?;
+        match self.journeys.log().records.get(first)?.origin {
             Origin::Broker | Origin::Restored => None,
             Origin::Client(_) | Origin::Will(_) => Some(first),
         }
     }
 
-    /// See [`Ledger::publication`].
-    pub(super) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
-        let record = self.records.get(entry.number)?;
-        // The PUBLISH in this entry, and its payload.
-        let carried = || {
-            let packet = packet(entry)?;
-            Some((packet, &packet.publish()?.payload))
-        };
+    /// The message or the will that a client has published with this entry. Returns `None` for a
+    /// repeated PUBLISH, and for the copies that brokers pass on.
+    pub(crate) fn publication<'a>(&'a self, entry: &'a Entry) -> Option<Publication<'a>> {
+        let record = self.journeys.log().records.get(entry.number)?;
         let (broker, client, payload, retain) = match (&record.origin, &record.will) {
             (Origin::Broker | Origin::Restored, _) => return None,
             (Origin::Will(_), Some(will)) => (&will.broker, None, &will.payload, will.retain),
             (Origin::Will(_), None) => {
-                let (packet, payload) = carried()?;
-                (packet.sender(), None, payload, false)
+                let (packet, publish) = entry.publish()?;
+                (packet.sender(), None, &publish.payload, false)
             }
             (Origin::Client(_), _) => {
-                let (packet, payload) = carried()?;
-                (
-                    packet.receiver(),
-                    packet.connection.client.as_ref(),
-                    payload,
-                    packet.publish()?.retain,
-                )
+                let (packet, Publish { payload, retain, .. }) = entry.publish()?;
+                (packet.receiver(), packet.connection.client.as_ref(), payload, *retain)
             }
         };
         Some(Publication {
@@ -100,7 +99,7 @@ impl JourneyLog {
 impl Journeys {
     /// To whom a packet goes. A successor stands for the program whose place it has taken.
     pub(crate) fn receiver_of(&self, packet: &PacketEvent) -> Endpoint {
-        self.log.receiver_of(packet)
+        self.log.stand_in(packet, packet.receiver())
     }
 
     pub(super) fn of(ledger: &Ledger) -> Self {
@@ -109,7 +108,7 @@ impl Journeys {
             log: ledger.journeys.log().clone(),
             entries: ledger.entries.clone(),
             hops: HopStates::of(ledger),
-            items: ledger.book.shared_items(),
+            items: SharedItems::of(ledger),
             active_machines: ledger.active_machines(),
         }
     }
@@ -239,12 +238,5 @@ impl Beginning<'_> {
     /// False for the topics that brokers and programs use only for themselves.
     pub fn is_message(&self) -> bool {
         !is_internal(self.topic)
-    }
-}
-
-fn packet(entry: &Entry) -> Option<&PacketEvent> {
-    match &entry.event {
-        Event::Packet(packet) => Some(packet),
-        _ => None,
     }
 }

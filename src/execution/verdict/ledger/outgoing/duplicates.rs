@@ -4,11 +4,9 @@
 //! subscription, and two messages may have the same topic and payload. For example, two equal
 //! messages and two matching subscriptions explain four arrivals. The caller records the answer.
 
-use std::sync::Arc;
-
 use twinboard_messaging::mqtt::QoS;
 
-use crate::trace::Entry;
+use crate::verdict::ledger::message::arrived_publishes;
 use crate::verdict::ledger::{BrokerState, Message, Session};
 
 /// What it means that a session gets a message once more.
@@ -40,13 +38,13 @@ impl RepeatedPublish<'_> {
         // With several subscriptions, only the broker knows how many copies are correct, and with
         // which QoS. [MQTT-3.3.5-1] A session from before the trace may have unknown subscriptions.
         let knows_subscriptions = session.seen_from_start || session.rules.is_some();
-        let (came, _) = message.accepted_between();
+        let came = message.first_entry();
         if !is_exact
             && (!knows_subscriptions || session.count_matching_since(&delivery.topic, came) > 1)
         {
             return Repeat::Copy;
         }
-        let earlier_arrivals = count_publishes(&delivery.packets);
+        let earlier_arrivals = arrived_publishes(&delivery.packets).count();
         let mut copies_per_message = session.count_matching(&delivery.topic);
         let mut arrived = earlier_arrivals;
         let mut messages = message.passed_on.max(1);
@@ -61,16 +59,11 @@ impl RepeatedPublish<'_> {
         }
         // A broker does not store QoS 0 deliveries. After a loss of power, it may send one again
         // when the publisher repeats the message.
-        let is_unstored =
-            qos == QoS::AtMostOnce && count_publishes(&message.incoming_packets) > earlier_arrivals;
+        let is_unstored = qos == QoS::AtMostOnce
+            && arrived_publishes(&message.incoming_packets).count() > earlier_arrivals;
         if is_unstored || [delivery.qos, qos].contains(&QoS::AtLeastOnce) {
             return Repeat::Allowed;
         }
         Repeat::Duplicate
     }
-}
-
-/// The number of PUBLISH packets that arrived.
-fn count_publishes(entries: &[Arc<Entry>]) -> usize {
-    entries.iter().filter(|entry| entry.event.is_arrived_publish()).count()
 }

@@ -269,7 +269,7 @@ impl Ledger {
     fn may_resend_retained(&self, to: &SessionKey, message: MessageKey) -> bool {
         let Some(session) = self.find_session(to) else { return true };
         let Some(message) = self.messages.get(message) else { return true };
-        let (came, _) = message.accepted_between();
+        let came = message.first_entry();
         let mut later = session.history.iter().filter(|period| period.renewed >= came);
         session.may_resend_retained
             || message.is_restored()

@@ -13,7 +13,6 @@ pub(super) mod wrong_delivery;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::broker::event::Cause;
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{QoS, Topic};
@@ -58,14 +57,14 @@ impl Ledger {
             Some(expected) => Some((expected.number, expected.cause)),
             None => self.find_restored(to, sent).map(|number| (number, Cause::Live)),
         };
-        let report = known.map(|(number, cause)| {
-            self.learn_payload(&to.broker, number, sent);
-            ReportedPublish {
-                cause,
-                number,
-                message: self.messages.key_by_number(&to.broker, number),
-            }
+        let report = known.map(|(number, cause)| ReportedPublish {
+            cause,
+            number,
+            message: self.messages.key_by_number(&to.broker, number),
         });
+        if let Some(key) = report.and_then(|report| report.message) {
+            self.learn_payload(&to.broker, key, sent);
+        }
         self.displace_released_delivery(to, sent);
         if let Some(delivery) = self.find_resent_delivery(to, sent, report) {
             if arrived {
@@ -122,12 +121,8 @@ impl Ledger {
 
     /// Takes the payload of a restored message from the first PUBLISH that carries it. At its
     /// start, the broker has reported only a digest.
-    fn learn_payload(&mut self, broker: &Endpoint, number: MessageId, sent: &PublishPacket<'_>) {
+    fn learn_payload(&mut self, broker: &Endpoint, key: MessageKey, sent: &PublishPacket<'_>) {
         let Some(opening) = self.restarts.opening_mut(broker) else { return };
-        if !opening.awaits_payloads() {
-            return;
-        }
-        let Some(key) = self.messages.key_by_number(broker, number) else { return };
         let payload = &sent.publish.payload;
         if !opening.confirm_payload(key, payload) {
             return;
@@ -145,25 +140,45 @@ impl Ledger {
         Recorder::of(self).follow_restored(key, sent);
     }
 
-    /// Records the first PUBLISH of a delivery.
+    /// Records the first PUBLISH of a delivery. This happens again if the remote broker lost the session.
     fn sent_first(
         &mut self,
         to: &SessionKey,
-        delivery: DeliveryKey,
+        key: DeliveryKey,
         sent: &PublishPacket<'_>,
         exact: bool,
     ) {
         let publish = sent.publish;
-        let as_retained = publish.retain && !self.session(to).keeps_retain_flag(sent.topic);
-        let certain = exact || !publish.retain && self.is_unique(delivery);
-        self.start_delivery(to, delivery, publish, exact, as_retained);
-        // QoS 0 messages do not wait for others, so they have no order.
-        if certain && publish.qos > QoS::AtMostOnce {
-            self.check_order(to, delivery, sent, exact);
+        let (message_key, index) = key;
+        let Some(message) = self.messages.get_mut(message_key) else { return };
+        // Only this message fits, and it has not arrived before.
+        let is_unique = !exact
+            && !publish.retain
+            && message.deliveries[index].arrivals == 0
+            && self.brokers.get_or_add(&to.broker).is_unique(&message.content());
+        let (received_at, content) = (message.came_at(), message.sent_content(index));
+        let delivery = &mut message.deliveries[index];
+        let session = self.brokers.session(to);
+        delivery.exact |= exact;
+        delivery.as_retained |= publish.retain && !session.keeps_retain_flag(sent.topic);
+        if let Some(id) = publish.packet_id {
+            session.outgoing.insert(id, key);
+            session.queue.mark_sent(delivery.queue_position, received_at);
         }
-        self.add_delivery_packet(delivery, sent);
+        // Both a group and its member remember it, because another member may get the repeat.
+        if delivery.to != *to {
+            session.copies.entry(content.clone()).or_default().last = Some(key);
+        }
+        let owner = self.brokers.session(&delivery.to);
+        owner.remove_pending(key, &content);
+        owner.copies.entry(content).or_default().last = Some(key);
+        // QoS 0 messages do not wait for others, so they have no order.
+        if (exact || is_unique) && publish.qos > QoS::AtMostOnce {
+            self.check_order(to, key, sent, exact);
+        }
+        self.add_delivery_packet(key, sent);
         if sent.arrived {
-            self.count_arrival(to, delivery);
+            self.count_arrival(to, key);
         }
     }
 
@@ -222,9 +237,8 @@ impl Ledger {
     }
 
     /// Counts a PUBLISH that arrived and is not a repetition with the same packet id.
-    fn count_arrival(&mut self, to: &SessionKey, key: DeliveryKey) {
-        let (message_key, index) = key;
-        let Some(message) = self.messages.get_mut(message_key) else { return };
+    fn count_arrival(&mut self, to: &SessionKey, (key, index): DeliveryKey) {
+        let Some(message) = self.messages.get_mut(key) else { return };
         message.deliveries[index].arrivals += 1;
         let content = message.sent_content(index);
         if let Some(copies) = self.session(to).copies.get_mut(&content) {
@@ -232,47 +246,9 @@ impl Ledger {
         }
     }
 
-    /// Whether only this message fits, and it did not arrive before.
-    fn is_unique(&self, (message, index): DeliveryKey) -> bool {
-        let Some(message) = self.messages.get(message) else { return false };
-        let broker = self.brokers.get(&message.broker);
-        message.deliveries[index].arrivals == 0
-            && broker.is_some_and(|broker| broker.is_unique(&message.content()))
-    }
-
-    /// Marks a delivery as sent. This happens again if the remote broker lost the session.
-    fn start_delivery(
-        &mut self,
-        to: &SessionKey,
-        key: DeliveryKey,
-        publish: &Publish,
-        exact: bool,
-        as_retained: bool,
-    ) {
-        let (message_key, index) = key;
-        let Some(message) = self.messages.get_mut(message_key) else { return };
-        let received_at = message.came_at();
-        let content = message.sent_content(index);
-        let delivery = &mut message.deliveries[index];
-        delivery.exact |= exact;
-        delivery.as_retained |= as_retained;
-        let position = delivery.queue_position;
-        let owner = delivery.to.clone();
-        self.session(&owner).remove_pending(key, &content);
-        // Another member of a group may get the repeat.
-        self.session(&owner).copies.entry(content.clone()).or_default().last = Some(key);
-        let session = self.session(to);
-        session.copies.entry(content).or_default().last = Some(key);
-        if let Some(id) = publish.packet_id {
-            session.outgoing.insert(id, key);
-            session.queue.mark_sent(position, received_at);
-        }
-    }
-
     /// Adds a packet to a delivery, and updates its progress.
-    fn add_delivery_packet(&mut self, (message, index): DeliveryKey, sent: &PublishPacket<'_>) {
-        let Some(message) = self.messages.get_mut(message) else { return };
-        let delivery = &mut message.deliveries[index];
+    fn add_delivery_packet(&mut self, key: DeliveryKey, sent: &PublishPacket<'_>) {
+        let Some(delivery) = self.messages.delivery_mut(key) else { return };
         delivery.packets.push(Arc::clone(sent.entry));
         if delivery.progress.arrived() {
             return;
@@ -294,11 +270,10 @@ impl Ledger {
     fn check_order(
         &mut self,
         to: &SessionKey,
-        key: DeliveryKey,
+        (message_key, index): DeliveryKey,
         sent: &PublishPacket<'_>,
         exact: bool,
     ) {
-        let (message_key, index) = key;
         let Some(message) = self.messages.get(message_key) else { return };
         let delivery = &message.deliveries[index];
         if delivery.as_retained

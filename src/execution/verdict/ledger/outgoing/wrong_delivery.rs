@@ -143,10 +143,7 @@ impl Ledger {
                 if publish.retain && !as_published =>
             {
                 // After a loss of power, the broker does not know why a message waits.
-                let owed = self
-                    .messages
-                    .get(*message)
-                    .is_some_and(|message| message.deliveries[*index].owed);
+                let owed = self.messages.get(*message)?.deliveries[*index].owed;
                 if owed { Some(WrongDeliveryKind::RetainSet) } else { None }
             }
             (Cause::Subscribed, _) if !publish.retain => Some(WrongDeliveryKind::RetainMissing),
@@ -167,14 +164,14 @@ impl Ledger {
         else {
             return None;
         };
-        let delivery = &self.messages.get(*message)?.deliveries[*index];
+        let message = self.messages.get(*message)?;
         // Most messages have the right QoS and need no search.
-        if publish.qos >= delivery.qos || !self.is_complete() {
+        if publish.qos >= message.deliveries[*index].qos || !self.is_complete() {
             return None;
         }
         let session = self.find_session(to)?;
         let lowest_qos = |message: &Message| self.lowest_allowed_qos(session, message);
-        if publish.qos >= lowest_qos(self.messages.get(*message)?) {
+        if publish.qos >= lowest_qos(message) {
             return None;
         }
         let due = self.equal_messages(to, sent).map(lowest_qos).min()?;
@@ -221,7 +218,8 @@ impl Ledger {
         // `notifications`]
         let payload = &sent.publish.payload;
         let looks_like_state = matches!(&payload[..], b"0" | b"1");
-        let is_bridge_state = looks_like_state && self.bridges.locals.contains(&to.broker);
+        let is_bridge_state =
+            looks_like_state && self.bridges.touching(&to.broker).any(|it| it.local == to.broker);
         // At a broker outside the system, clients may publish without using the cable.
         let is_outside = to.broker.as_board().is_none() || self.system.is_remote(&to.broker);
         if !self.is_complete() || is_bridge_state || is_outside {

@@ -1,34 +1,22 @@
-//! Keeps the history of each [pair](super). It notes which machine is frozen or has an empty disk,
-//! and it describes two failures for the verdict: a split brain, and an [`OldStart`].
+//! Keeps the history of each [pair](super). It notes which machine has an empty disk, and it
+//! describes two failures for the verdict: a split brain, and an [`OldStart`].
 //!
 //! When the machines meet again, one steps down, and the messages that only it had are *set aside*,
 //! which means lost. `pairs/mod.rs` finds those messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::HostName;
 use twinboard_messaging::text::{counted, joined};
 
-use crate::trace::Endpoint;
-use crate::verdict::ledger::Message;
-use crate::verdict::ledger::anomalies::CappedList;
-
 /// A primary that is thawed after a takeover steps down within this time. Such a split is reported
 /// only if it has done harm, or still may.
 const BRIEF_SPLIT: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Clone, Default)]
-pub(in crate::verdict::ledger) struct PairLog {
-    pairs: BTreeMap<Endpoint, Pair>,
-    /// The retained messages that a split brain has cost, besides those with a lost delivery.
-    retained_set_aside: CappedList<Message>,
-}
-
 /// The two machines of one broker.
 #[derive(Debug, Clone, Default)]
 pub(in crate::verdict::ledger) struct Pair {
-    frozen: BTreeSet<HostName>,
     /// The machines whose disks were erased, until they have a state again.
     empty: BTreeSet<HostName>,
     /// The number of the entry after which they last had the same state.
@@ -57,41 +45,14 @@ struct OldStart {
     set_aside: u64,
 }
 
-impl PairLog {
-    pub(in crate::verdict::ledger) fn get(&self, broker: &Endpoint) -> Option<&Pair> {
-        self.pairs.get(broker)
-    }
-
-    pub(in crate::verdict::ledger) fn get_mut(&mut self, broker: &Endpoint) -> Option<&mut Pair> {
-        self.pairs.get_mut(broker)
-    }
-
-    pub(in crate::verdict::ledger) fn get_or_add(&mut self, broker: &Endpoint) -> &mut Pair {
-        self.pairs.entry(broker.clone()).or_default()
-    }
-
-    pub(in crate::verdict::ledger) fn iter(&self) -> impl Iterator<Item = (&Endpoint, &Pair)> {
-        self.pairs.iter()
-    }
-
-    pub(in crate::verdict::ledger) fn set_retained_aside(&mut self, message: Message) {
-        self.retained_set_aside.push(message);
-    }
-
-    pub(in crate::verdict::ledger) fn retained_set_aside(&self) -> &CappedList<Message> {
-        &self.retained_set_aside
-    }
-}
-
 impl Pair {
-    /// Notes that a machine begins to serve clients, so it is neither frozen nor empty. Returns
-    /// whether it does so without the newest state of the other machine.
+    /// Notes that a machine begins to serve clients, so it is not empty. Returns whether it does so
+    /// without the newest state of the other machine.
     pub(in crate::verdict::ledger) fn serves(
         &mut self,
         machine: &HostName,
         other: &HostName,
     ) -> bool {
-        self.frozen.remove(machine);
         let was_empty = self.empty.remove(machine);
         let was_behind = self.ahead.replace(machine.clone()).as_ref() == Some(other);
         if self.is_empty(other) || !(was_empty || was_behind) {
@@ -107,18 +68,6 @@ impl Pair {
             });
         }
         true
-    }
-
-    pub(in crate::verdict::ledger) fn freeze(&mut self, machine: HostName) {
-        self.frozen.insert(machine);
-    }
-
-    pub(in crate::verdict::ledger) fn thaw(&mut self, machine: &HostName) {
-        self.frozen.remove(machine);
-    }
-
-    pub(in crate::verdict::ledger) fn is_frozen(&self, machine: &HostName) -> bool {
-        self.frozen.contains(machine)
     }
 
     pub(in crate::verdict::ledger) fn erase(&mut self, machine: &HostName) {

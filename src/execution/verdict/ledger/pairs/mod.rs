@@ -41,7 +41,7 @@ impl Ledger {
 
     /// For each pair, a machine that serves its clients now.
     pub(super) fn active_machines(&self) -> BTreeMap<Endpoint, Endpoint> {
-        let active = self.pairs.iter().filter_map(|(broker, _)| {
+        let active = self.pairs.keys().filter_map(|broker| {
             let machine = self
                 .machines(broker)
                 .into_iter()
@@ -53,10 +53,9 @@ impl Ledger {
 
     /// Whether the partner of this machine serves a session, as it may during a split brain.
     pub(super) fn is_at_other_machine(&self, key: &SessionKey, machine: &HostName) -> bool {
-        let session = self.find_session(key).filter(|session| session.is_online());
-        let connection = session.and_then(|session| self.tracker().connection(session.connection?));
         self.is_diverged(&key.broker)
-            && connection.is_some_and(|open| !open.ends.has_end_at(machine))
+            && self.is_online(key)
+            && self.connection_of(key).is_some_and(|open| !open.ends.has_end_at(machine))
     }
 
     /// A machine that steps down still publishes the wills of its clients, but does not save them.
@@ -67,7 +66,7 @@ impl Ledger {
         event: &BrokerEvent,
     ) {
         if matches!(event, BrokerEvent::Published { .. } | BrokerEvent::Queued { .. })
-            && self.pairs.get(broker).is_some()
+            && self.pairs.contains_key(broker)
             && !self.restarts.is_running(machine)
         {
             self.journeys.doubt_unsaved_wills(broker, self.protocol.disk_delay(machine));
@@ -83,7 +82,7 @@ impl Ledger {
             return;
         };
         self.messages.restore_numbers(&broker, inventory);
-        let pair = self.pairs.get_or_add(&broker);
+        let pair = self.pairs.entry(broker.clone()).or_default();
         let is_old_start = pair.serves(board, &other);
         // If the other machine's disk was erased, this state is the only one left.
         if pair.is_empty(&other) {
@@ -154,12 +153,12 @@ impl Ledger {
     /// Whether a connection is between the two machines of one broker.
     pub(super) fn is_standby_link(&self, connection: &TrackedConnection) -> bool {
         let broker = &connection.session.broker;
-        self.pairs.get(broker).is_some() && self.broker_of(&connection.ends.dialer) == *broker
+        self.pairs.contains_key(broker) && self.broker_of(&connection.ends.dialer) == *broker
     }
 
     /// The open connections between the two machines of a broker.
     pub(super) fn standby_links(&self, broker: &Endpoint) -> Vec<&Connection> {
-        if self.pairs.get(broker).is_none() {
+        if !self.pairs.contains_key(broker) {
             return Vec::new();
         }
         let connections = self.tracker().connections();
@@ -178,15 +177,9 @@ impl Ledger {
     /// Records that a machine is frozen or thawed. A frozen machine serves nobody, so this can end
     /// or begin a split brain.
     pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action) {
-        let board = HostName::new(node.as_str());
-        let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        let Some(pair) = self.pairs.get_mut(&broker) else { return };
-        match action {
-            Action::Freeze => pair.freeze(board),
-            Action::Thaw => pair.thaw(&board),
-            Action::Start | Action::Stop | Action::Restart | Action::Kill => return,
+        if matches!(action, Action::Freeze | Action::Thaw) {
+            self.update_split(&self.broker_of(&Endpoint::Board(HostName::new(node.as_str()))));
         }
-        self.update_split(&broker);
     }
 
     /// Notes the beginning or the end of a split brain.
@@ -195,7 +188,7 @@ impl Ledger {
         let Some(pair) = self.pairs.get_mut(broker) else { return };
         let is_split = machines
             .iter()
-            .all(|machine| self.restarts.is_running(machine) && !pair.is_frozen(machine));
+            .all(|it| self.restarts.is_running(it) && !self.protocol.is_frozen(it.as_str()));
         pair.set_split(is_split, self.now);
         if is_split {
             self.set_diverged(broker, true);
@@ -226,7 +219,7 @@ impl Ledger {
         } else {
             0
         };
-        self.pairs.get_or_add(&broker).copied(entry.number, cost);
+        self.pairs.entry(broker.clone()).or_default().copied(entry.number, cost);
     }
 
     /// Ends a divergence: only the state of `board` counts from now on. Returns the number of
@@ -258,7 +251,7 @@ impl Ledger {
         retained.retain(|message| loss == Loss::SetAside && !lost_after.contains(&message.key));
         let count = lost_after.difference(&lost_before).count() + retained.len();
         for message in retained {
-            self.pairs.set_retained_aside(message);
+            self.retained_set_aside.push(message);
         }
         self.restarts.erased(broker, self.entries.last_number());
         count as u64
@@ -277,15 +270,10 @@ impl Ledger {
     /// Ends the pending deliveries that another machine than `board` had only in memory. No
     /// inventory has the messages with QoS 0, or those for a clean session.
     fn end_unstored_deliveries(&mut self, to: &SessionKey, board: &HostName, loss: Loss) {
-        let session = self.session(to);
-        let is_clean = !session.persistent;
-        for (key, index) in session.pending.clone() {
-            let Some(message) = self.messages.get(key) else { continue };
-            let delivery = &message.deliveries[index];
+        let is_clean = !self.session(to).persistent;
+        self.end_pending(to, loss, |_, message, delivery| {
             let is_unstored = delivery.qos == QoS::AtMostOnce || (is_clean && !delivery.owed);
-            if is_unstored && message.machine() != Some(board) {
-                self.end_delivery(to, (key, index), DeliveryProgress::SessionEnded, loss);
-            }
-        }
+            is_unstored && message.machine() != Some(board)
+        });
     }
 }

@@ -19,9 +19,8 @@ use twinboard_messaging::mqtt::packet::SubscribeOptions;
 
 use self::log::Wipe;
 use self::opening::{Opening, queued_messages};
-use super::session::IncomingPublish;
-use super::session::{DeliveryKey, Subscription};
-use super::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
+use super::session::{DeliveryKey, IncomingPublish, Subscription};
+use super::{Delivery, DeliveryProgress, Ledger, Message, Session, SessionKey};
 use crate::trace::fact::SystemFacts;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::Cause;
@@ -357,19 +356,9 @@ impl Ledger {
         if !self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) {
             return;
         }
-        for (message, index) in self.session(key).pending.clone() {
-            if self.messages.get(message).is_some_and(|it| {
-                it.deliveries[index].qos == QoS::AtMostOnce
-                    && (it.promised || it.packet_id.is_none())
-            }) {
-                self.end_delivery(
-                    key,
-                    (message, index),
-                    DeliveryProgress::SessionEnded,
-                    Loss::QueueGone,
-                );
-            }
-        }
+        self.end_pending(key, Loss::QueueGone, |_, message, delivery| {
+            delivery.qos == QoS::AtMostOnce && (message.promised || message.packet_id.is_none())
+        });
     }
 
     fn adopt_sessions(&mut self, broker: &Endpoint, inventory: &Inventory) {
@@ -423,20 +412,17 @@ impl Ledger {
                 let Some(message) = key.and_then(|key| self.messages.get_mut(key)) else {
                     continue;
                 };
-                if message.retain {
-                    continue;
-                }
-                let Some(index) = message.deliveries.iter().position(|delivery| {
+                let ended = message.deliveries.iter_mut().enumerate().find(|(_, delivery)| {
                     delivery.to == to && delivery.progress == DeliveryProgress::SessionEnded
-                }) else {
-                    continue;
-                };
-                let delivery = &mut message.deliveries[index];
-                delivery.progress = DeliveryProgress::NotSent;
-                delivery.owed = false;
-                let key = (message.key, index);
-                let content = message.sent_content(index);
-                self.session(&to).add_pending(key, content);
+                });
+                if !message.retain
+                    && let Some((index, delivery)) = ended
+                {
+                    delivery.progress = DeliveryProgress::NotSent;
+                    delivery.owed = false;
+                    let key = (message.key, index);
+                    self.make_pending(&to, key);
+                }
             }
         }
     }
@@ -485,11 +471,26 @@ impl Ledger {
         loss: Loss,
     ) {
         self.close_delivery(to, key);
-        let (message_key, index) = key;
-        if let Some(message) = self.messages.get_mut(message_key) {
-            message.deliveries[index].progress = end;
+        if let Some(delivery) = self.messages.delivery_mut(key) {
+            delivery.progress = end;
         }
-        self.wake_items_of(message_key);
-        self.journeys.note_hop(message_key, &to.client, HopState::Lost(loss));
+        self.wake_items_of(key.0);
+        self.journeys.note_hop(key.0, &to.client, HopState::Lost(loss));
+    }
+
+    /// Ends the chosen deliveries among those that wait for a session. That breaks no promise.
+    pub(super) fn end_pending(
+        &mut self,
+        to: &SessionKey,
+        loss: Loss,
+        is_chosen: impl Fn(&Session, &Message, &Delivery) -> bool,
+    ) {
+        let Some(session) = self.find_session(to) else { return };
+        let chosen = session.pending.iter().filter(|(key, index)| {
+            self.messages.get(*key).is_some_and(|it| is_chosen(session, it, &it.deliveries[*index]))
+        });
+        for delivery in chosen.copied().collect::<Vec<_>>() {
+            self.end_delivery(to, delivery, DeliveryProgress::SessionEnded, loss);
+        }
     }
 }

@@ -10,12 +10,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use twinboard_messaging::broker::MessageId;
 use twinboard_messaging::broker::inventory::{Inventory, MessageDigest, PayloadDigest};
-use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
+use twinboard_messaging::mqtt::{QoS, Topic};
 
 use crate::trace::{Endpoint, Entry};
-use crate::verdict::ledger::{
-    Delivery, Message, MessageKey, Publisher, SessionKey, is_brokers_own,
-};
+use crate::verdict::ledger::{Delivery, Message, MessageKey, SessionKey, is_brokers_own};
 
 /// What a broker has restored, besides the sessions and messages that the ledger has taken over.
 #[derive(Debug, Clone, Default)]
@@ -76,10 +74,6 @@ impl Opening {
         self.digests.insert(message, digest);
     }
 
-    pub(in crate::verdict::ledger) fn awaits_payloads(&self) -> bool {
-        !self.digests.is_empty()
-    }
-
     pub(in crate::verdict::ledger) fn awaited_payload(
         &self,
         message: MessageKey,
@@ -126,37 +120,10 @@ pub(in crate::verdict::ledger) fn queued_messages<'a>(
     queued
         .into_values()
         .map(|(listed, deliveries)| {
-            (listed, restored_message(broker, &listed.topic, deliveries, entry))
+            let qos = deliveries.iter().map(|delivery| delivery.qos).max().unwrap_or_default();
+            let message = Message::new(broker, &listed.topic, entry, deliveries);
+            let visits = BTreeMap::from([(broker.clone(), 1)]);
+            (listed, Message { qos, promised: true, visits, ..message })
         })
         .collect()
-}
-
-fn restored_message(
-    broker: &Endpoint,
-    topic: &Topic,
-    deliveries: Vec<Delivery>,
-    entry: &Arc<Entry>,
-) -> Message {
-    Message {
-        key: MessageKey(0),
-        broker: broker.clone(),
-        topic: topic.clone(),
-        payload: Bytes::new(),
-        qos: deliveries.iter().map(|delivery| delivery.qos).max().unwrap_or_default(),
-        retain: false,
-        expires_at: None,
-        publisher: Publisher { client: ClientId::default(), rule: None },
-        packet_id: None,
-        incoming_packets: vec![Arc::clone(entry)],
-        promised: true,
-        passed_on: 0,
-        number: None,
-        other_numbers: Vec::new(),
-        parent: None,
-        original: None,
-        visits: BTreeMap::from([(broker.clone(), 1)]),
-        returns: BTreeMap::new(),
-        refused: None,
-        deliveries,
-    }
 }

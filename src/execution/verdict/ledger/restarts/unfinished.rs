@@ -9,16 +9,15 @@ use std::sync::Arc;
 
 use twinboard_messaging::mqtt::{Packet, QoS};
 
-use crate::trace::{Connection, Endpoint, Entry, Event};
+use crate::trace::{Connection, Endpoint, Entry};
 use crate::verdict::journey::Loss;
 use crate::verdict::ledger::session::DeliveryKey;
 use crate::verdict::ledger::{Delivery, DeliveryProgress, Ledger, Message, SessionKey};
 
 /// The packets of a delivery that have arrived.
 fn arrived(delivery: &Delivery) -> impl Iterator<Item = (&Arc<Entry>, &Packet)> {
-    delivery.packets.iter().filter_map(|entry| match &entry.event {
-        Event::Packet(event) if event.outcome.arrived() => Some((entry, event.packet()?)),
-        _ => None,
+    delivery.packets.iter().filter_map(|entry| {
+        Some((entry, entry.packet_event().filter(|event| event.outcome.arrived())?.packet()?))
     })
 }
 
@@ -52,10 +51,8 @@ impl Ledger {
                 || self.is_diverged(&key.broker)
                 || self.is_erased_since(&key.broker, first.number);
             if delivery.progress == DeliveryProgress::Arrived && is_unfinished && may_be_lost {
-                let content = message.sent_content(index);
-                self.session(key).add_pending((message_key, index), content);
-                if let Some(message) = self.messages.get_mut(message_key) {
-                    let delivery = &mut message.deliveries[index];
+                self.make_pending(key, (message_key, index));
+                if let Some(delivery) = self.messages.delivery_mut((message_key, index)) {
                     delivery.progress = DeliveryProgress::Sent;
                     delivery.due.get_or_insert(self.now);
                     self.counts.delivered -= 1;
@@ -85,7 +82,7 @@ impl Ledger {
             // The other machine of a pair may still send it.
             if !is_unsaved
                 || !self.is_wiped_since(parent)
-                || self.pairs.get(&parent.broker).is_some()
+                || self.pairs.contains_key(&parent.broker)
             {
                 continue;
             }
@@ -106,21 +103,16 @@ impl Ledger {
     /// lost, if the sender has lost its state since.
     pub(in crate::verdict::ledger) fn lose_refused_copies(&mut self, key: &SessionKey) {
         // The other machine of a pair may still send them.
-        if self.pairs.get(&key.broker).is_some() {
+        if self.pairs.contains_key(&key.broker) {
             return;
         }
-        for (message_key, index) in self.session(key).outgoing.clone().into_values() {
-            let Some(message) = self.messages.get(message_key) else { continue };
+        for delivery @ (message, index) in self.session(key).outgoing.clone().into_values() {
+            let Some(message) = self.messages.get(message) else { continue };
             if message.promised
                 && self.is_wiped_since(message)
                 && self.was_refused_on_arrival(&message.deliveries[index])
             {
-                self.end_delivery(
-                    key,
-                    (message_key, index),
-                    DeliveryProgress::Lost,
-                    Loss::QueueGone,
-                );
+                self.end_delivery(key, delivery, DeliveryProgress::Lost, Loss::QueueGone);
             }
         }
     }
@@ -132,9 +124,7 @@ impl Ledger {
         to: &SessionKey,
         key: DeliveryKey,
     ) {
-        let (message_key, index) = key;
-        let Some(message) = self.messages.get_mut(message_key) else { return };
-        let delivery = &mut message.deliveries[index];
+        let Some(delivery) = self.messages.delivery_mut(key) else { return };
         if delivery.progress == DeliveryProgress::Sent && delivery.has_reached_receiver() {
             delivery.progress = DeliveryProgress::Arrived;
             self.counts.delivered += 1;

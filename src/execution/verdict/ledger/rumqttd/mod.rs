@@ -115,8 +115,10 @@ impl Ledger {
         topic: &Topic,
         publish: &Publish,
     ) -> Option<Reason> {
+        if !self.system.is_rumqttd(broker) {
+            return None;
+        }
         match check_message(topic, &publish.payload, publish.qos).err()? {
-            _ if !self.system.is_rumqttd(broker) => None,
             Refusal::TooLarge(_) => Some(Reason::PacketTooLarge),
             _ => Some(Reason::TopicNameInvalid),
         }

@@ -11,7 +11,7 @@ use twinboard_messaging::mqtt::{ClientId, QoS, Topic};
 
 use super::{Delay, JourneyLog, JourneyRecord, MAX_WAITING, Pending, SentCopy};
 use crate::trace::fact::SystemFacts;
-use crate::trace::{Endpoint, Entry, EntryLog, Event};
+use crate::trace::{Endpoint, Entry, EntryLog};
 use crate::verdict::journey::{HopState, JourneyKey, Loss, Origin, Refusal};
 use crate::verdict::ledger::bridges::Bridges;
 use crate::verdict::ledger::brokers::Brokers;
@@ -76,6 +76,11 @@ impl<'a> Recorder<'a> {
         JourneyKey(entry.number)
     }
 
+    fn origin_of(&self, entry: &Entry) -> Origin {
+        let packet = entry.packet_event().filter(|packet| packet.sender().as_board().is_none());
+        packet.map_or(Origin::Broker, |it| Origin::Client(self.log.stand_in(it, it.sender())))
+    }
+
     /// Begins a journey that may never get a message in the ledger, and is then forgotten with its
     /// first entry.
     fn begin_loose_journey(&mut self, entry: &Entry, origin: Origin, topic: &Topic) -> JourneyKey {
@@ -107,7 +112,7 @@ impl<'a> Recorder<'a> {
         let of_message = self.log.of_message.get(key.0).copied();
         let journey = match of_message.or(of_entry).or_else(|| self.take_unsent(from, packet)) {
             Some(journey) if self.log.has_record(journey) => journey,
-            _ => self.begin_journey(entry, origin_of(entry, self.log), packet.topic),
+            _ => self.begin_journey(entry, self.origin_of(entry), packet.topic),
         };
         if of_entry != Some(journey) {
             self.log.tag(entry, journey, 0);
@@ -137,9 +142,9 @@ impl<'a> Recorder<'a> {
         }
         let id = packet.publish.packet_id?;
         let journey = self.pending.unsent.remove(&(from.clone(), id))?;
-        let Event::Packet(first) = &self.entries.get(journey.0)?.event else { return None };
-        let is_same = first.publish()?.payload == packet.publish.payload
-            && first.topic() == Some(packet.topic);
+        let (first, publish) = self.entries.get(journey.0)?.publish()?;
+        let is_same =
+            publish.payload == packet.publish.payload && first.topic() == Some(packet.topic);
         if is_same { Some(journey) } else { None }
     }
 
@@ -214,14 +219,9 @@ impl<'a> Recorder<'a> {
     /// Remembers a message that has never reached its broker, so that its repeats get the same
     /// journey. Returns that journey.
     fn remember_unsent(&mut self, from: &SessionKey, packet: &PublishPacket<'_>) -> JourneyKey {
-        let journey = match self.take_unsent(from, packet) {
-            Some(journey) => journey,
-            None => self.begin_loose_journey(
-                packet.entry,
-                origin_of(packet.entry, self.log),
-                packet.topic,
-            ),
-        };
+        let journey = self.take_unsent(from, packet).unwrap_or_else(|| {
+            self.begin_loose_journey(packet.entry, self.origin_of(packet.entry), packet.topic)
+        });
         if self.pending.unsent.len() >= MAX_WAITING {
             self.pending.unsent.clear();
         }
@@ -241,7 +241,8 @@ impl<'a> Recorder<'a> {
     ) {
         let entry = packet.entry;
         let message = match number {
-            // A message has no number here if its publisher has no id, or if it was passed on at its PUBREL.
+            // The ledger lacks the number of a message that was passed on at its PUBREL, and of one
+            // with QoS 0 from a publisher without an id.
             Some(number) => self.messages.key_by_number(&to.broker, number).or_else(|| {
                 let like = self.messages.get(self.message_like(to, packet)?)?;
                 like.number.is_none().then_some(like.key)
@@ -272,14 +273,17 @@ impl<'a> Recorder<'a> {
         packet: &PublishPacket<'_>,
         number: Option<MessageId>,
     ) -> JourneyKey {
-        let journey = if let Some(number) = number
-            && let Some(&will) = self.pending.wills.get(&(number, to.broker.clone()))
-            && self.log.has_record(will)
-        {
-            will
-        } else {
-            self.journey_by_content(to, packet, number)
+        let will = match number {
+            Some(number) => self.pending.wills.get(&(number, to.broker.clone())).copied(),
+            None => self.ownerless_will_in(to, packet),
         };
+        let journey = will.filter(|will| self.log.has_record(*will)).unwrap_or_else(|| {
+            let opening = self.restarts.opening(&to.broker);
+            let is_restored =
+                opening.zip(number).is_some_and(|(it, number)| it.has_retained(number));
+            let origin = if is_restored { Origin::Restored } else { Origin::Broker };
+            self.begin_loose_journey(packet.entry, origin, packet.topic)
+        });
         let record = self.log.records.get(journey.0);
         let is_will = record.is_some_and(|record| matches!(record.origin, Origin::Will(_)));
         self.log.tag(packet.entry, journey, if is_will { journey.0 } else { 0 });
@@ -305,27 +309,6 @@ impl<'a> Recorder<'a> {
                 && session.is_sent_as(&message.topic, packet.topic)
         };
         Some(self.messages.iter().rev().take(RECENT).find(fits)?.key)
-    }
-
-    /// The journey of a PUBLISH that no event explains.
-    fn journey_by_content(
-        &mut self,
-        to: &SessionKey,
-        packet: &PublishPacket<'_>,
-        number: Option<MessageId>,
-    ) -> JourneyKey {
-        if let Some(number) = number
-            && let Some(opening) = self.restarts.opening(&to.broker)
-            && opening.has_retained(number)
-        {
-            return self.begin_loose_journey(packet.entry, Origin::Restored, packet.topic);
-        }
-        if number.is_none()
-            && let Some(will) = self.ownerless_will_in(to, packet)
-        {
-            return will;
-        }
-        self.begin_loose_journey(packet.entry, Origin::Broker, packet.topic)
     }
 
     /// Follows what a native broker does with a message. The ledger has not recorded this event
@@ -412,15 +395,6 @@ impl<'a> Recorder<'a> {
         if let Some(record) = journey.and_then(|journey| self.log.record_mut(journey)) {
             push_bounded(&mut record.refusals, (key, refusal));
         }
-    }
-}
-
-fn origin_of(entry: &Entry, log: &JourneyLog) -> Origin {
-    match &entry.event {
-        Event::Packet(packet) if packet.sender().as_board().is_none() => {
-            Origin::Client(log.sender_of(packet))
-        }
-        _ => Origin::Broker,
     }
 }
 

@@ -5,7 +5,7 @@ use twinboard_messaging::broker::Event as BrokerEvent;
 use twinboard_messaging::mqtt::{Filter, Message, Topic};
 
 use super::Recorder;
-use crate::trace::{Entry, Event};
+use crate::trace::Entry;
 use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{HopState, JourneyKey, Origin};
 use crate::verdict::ledger::journey_log::{JourneyRecord, MAX_WAITING, PublishedWill};
@@ -122,8 +122,7 @@ impl Recorder<'_> {
     ) -> bool {
         if will.will.is_none()
             && let Some(first) = will.copies.first()
-            && let Some(Event::Packet(packet)) = self.entries.get(first.entry).map(|it| &it.event)
-            && let Some(publish) = packet.publish()
+            && let Some((_, publish)) = self.entries.get(first.entry).and_then(|it| it.publish())
         {
             let receiver = self.brokers.find_session(&first.to);
             first.to.broker == session.broker
