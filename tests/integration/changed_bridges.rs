@@ -131,7 +131,7 @@ fn a_retained_message_against_the_direction_of_its_rule_breaks_no_promise() {
         let steps = [retained(other, "old"), received(from, "lamp")];
         site.run("native", rule, &when_ready(&[&steps[0], &steps[1], QUIET]));
         let said = site.run("native", rule, &when_ready(&[&retained(from, "new"), QUIET]));
-        assert_says(&said, &["no rule leads away from there"], &["forwards it"]);
+        assert_says(&said, &["link has no rule that forwards it from there"], &["violat"]);
     }
 }
 

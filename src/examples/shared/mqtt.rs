@@ -33,12 +33,12 @@ fn options_for(client_id: &str, (host, port): (String, u16)) -> MqttOptions {
 
 /// Reads the states that the broker retains on a topic, if it has any.
 ///
-/// MQTT never says "nothing is retained". So this subscribes, and then sends a marker to itself. A
-/// retained message arrives before the marker. It uses a connection of its own, with a clean
+/// MQTT never says "nothing is retained". So this subscribes, and then sends a fence to itself. A
+/// retained message arrives before the fence. It uses a connection of its own, with a clean
 /// session: some brokers send no retained message for a subscription that a session already has.
 pub fn read_retained(options: &MqttOptions, topic: &str, board: &Board) -> Outcome<Option<States>> {
     let client_id = format!("{}-restore", options.client_id());
-    let marker = format!("markers/{client_id}");
+    let fence = format!("fences/{client_id}");
     let mut options = options_for(&client_id, options.broker_address());
     options.set_clean_session(true);
     let (client, mut connection) = Client::new(options.clone(), QUEUE_LENGTH);
@@ -47,13 +47,13 @@ pub fn read_retained(options: &MqttOptions, topic: &str, board: &Board) -> Outco
         match event {
             Ok(Incoming(Packet::ConnAck(_))) => {
                 client.subscribe(topic, QoS::AtMostOnce)?;
-                client.subscribe(&marker, QoS::AtMostOnce)?;
-                client.publish(&marker, QoS::AtMostOnce, false, "end")?;
+                client.subscribe(&fence, QoS::AtMostOnce)?;
+                client.publish(&fence, QoS::AtMostOnce, false, "end")?;
             }
             Ok(Incoming(Packet::Publish(message))) if message.topic == topic => {
                 retained = board.read(&message);
             }
-            Ok(Incoming(Packet::Publish(_marker))) => client.disconnect()?,
+            Ok(Incoming(Packet::Publish(_fence))) => client.disconnect()?,
             Ok(Outgoing(Disconnect)) => break,
             Ok(_) => {}
             Err(error) => pause_offline(&options, &error, board),

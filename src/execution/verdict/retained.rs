@@ -258,7 +258,8 @@ fn harmless_reason(
     };
     if bridge.rules.forward(direction, topic).is_none() {
         return Some(format!(
-            "a client published it at `{writer}`, and no rule leads away from there"
+            "a client published it at `{writer}`, and {} has no rule that forwards it from there",
+            bridge.cable
         ));
     }
     None

@@ -63,7 +63,9 @@ impl Account {
             Uncounted::Earlier => "messages from an earlier start",
             Uncounted::EarlierSession => "messages for older sessions",
             Uncounted::WithoutId => "the gaps of clients without an id",
-            Uncounted::BeforeRule => "messages for which a bridge had no way yet",
+            Uncounted::BeforeRule => {
+                "messages published before a bridge got its present rules or address"
+            }
             Uncounted::Wills => "some wills",
             Uncounted::DuringEdit => "messages during an edit",
         });

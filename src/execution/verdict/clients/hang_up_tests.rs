@@ -1,8 +1,6 @@
 //! Tests that a client is named if it hangs up at each repeated PUBREL, and that it is not blamed
 //! for connections that something else has ended.
 
-use std::sync::Arc;
-
 use twinboard_configuration::system::{Action, CableName, NodeName};
 use twinboard_messaging::cable::fault::{CutBefore, Delay};
 use twinboard_messaging::cable::{
@@ -12,9 +10,9 @@ use twinboard_messaging::mqtt::packet::{Notice, ProtocolLevel};
 use twinboard_messaging::mqtt::{Packet, PacketKind, Property};
 
 use crate::trace::fact::Fact;
-use crate::trace::{Endpoint, Event, PacketOutcome};
+use crate::trace::{Event, PacketOutcome};
 use crate::verdict::causes::Cause;
-use crate::verdict::tests::{ConnectionNumber, TestTrace, board, id, qos2_publish};
+use crate::verdict::tests::{ConnectionNumber, TestTrace, id, qos2_publish};
 
 /// What happens on a connection after the repeated PUBREL.
 type Ending = fn(&mut TestTrace, ConnectionNumber);
@@ -173,14 +171,10 @@ fn the_mistake_is_outdated_when_the_client_recovers() {
 #[test]
 fn the_hang_ups_of_several_processes_add_up() {
     let mut trace = TestTrace::new();
-    let program = NodeName::new("sub");
-    Arc::make_mut(&mut trace.ledger.system).own_programs.insert(program.clone());
     let mut found = Vec::new();
     for _ in 0..3 {
-        trace.add_event(Event::Node { node: program.clone(), action: Action::Start });
-        trace.add_event(Fact::ProgramStarted { program: program.clone() }.into());
-        let dialer = Some(Endpoint::Program(program.clone()));
-        let connection = trace.connect("sub", dialer, board("one"), "sub", true);
+        trace.add_event(Event::Node { node: NodeName::new("sub"), action: Action::Start });
+        let connection = trace.start_own_program("sub", true);
         trace.broker_sends(connection, &pubrel());
         closes(&mut trace, connection);
         found.push(goes_on(&trace));

@@ -28,6 +28,14 @@ impl TestTrace {
         self.ledger.advance_time(self.ledger.now() + Duration::from_secs(seconds));
     }
 
+    /// A new process of a user's program connects. Its client id is the program's name.
+    pub(super) fn start_own_program(&mut self, name: &str, is_resumed: bool) -> ConnectionNumber {
+        let program = NodeName::new(name);
+        Arc::make_mut(&mut self.ledger.system).own_programs.insert(program.clone());
+        self.add_event(Fact::ProgramStarted { program: program.clone() }.into());
+        self.connect(name, Some(Endpoint::Program(program)), board("one"), name, is_resumed)
+    }
+
     /// Publishes with QoS 1.
     pub(super) fn publish_qos1(
         &mut self,
@@ -630,13 +638,9 @@ fn the_clients_that_left_first_make_room() {
 #[test]
 fn the_mistake_of_a_program_is_outdated_when_a_new_process_does_not_make_it() {
     let mut trace = TestTrace::new();
-    let program = NodeName::new("card1_monitor");
-    Arc::make_mut(&mut trace.ledger.system).own_programs.insert(program.clone());
     let mut outdated = Vec::new();
     for first_payload in ["default", "default", "changed", "default"] {
-        trace.add_event(Fact::ProgramStarted { program: program.clone() }.into());
-        let dialer = Some(Endpoint::Program(program.clone()));
-        let card = trace.connect(program.as_str(), dialer, board("board1"), "card", false);
+        let card = trace.start_own_program("card", false);
         trace.subscribe(card, "state");
         trace.publish_qos1(card, "state", first_payload, RETAINED);
         trace.deliver_qos1(card, "state", first_payload, RETAINED);
