@@ -63,8 +63,10 @@ pub(super) struct SimConnection {
     accepted: bool,
     /// What is under way, by direction.
     streams: [Stream; 2],
-    /// The end that has closed while the other does not know.
+    /// The end that has closed while the other does not know; of two such ends, the last one.
     pub(super) closed_end: Option<ConnectionEnd>,
+    /// Whether a client has closed it. Its next process must get no packet of this connection.
+    has_client_closed: bool,
 }
 
 /// What is under way in one direction of a connection.
@@ -90,6 +92,12 @@ impl SimConnection {
     /// Whether the end that packets in this direction go to has closed the connection.
     pub(super) fn is_closed_towards(&self, direction: Direction) -> bool {
         self.closed_end.is_some_and(|end| self.towards(end) == direction)
+            || (self.has_client_closed && self.towards(self.dialer) == direction)
+    }
+
+    fn close_at(&mut self, end: ConnectionEnd) {
+        self.closed_end = Some(end);
+        self.has_client_closed |= matches!(end, ConnectionEnd::Client(_));
     }
 
     /// The direction of packets to that end.
@@ -168,7 +176,7 @@ impl Sim {
     fn deliver(&mut self, number: u64, to: ConnectionEnd, bytes: &Bytes) {
         self.accept(number);
         let Some(connection) = self.connections.all.get(&number) else { return };
-        if connection.closed_end == Some(to) {
+        if connection.is_closed_towards(connection.towards(to)) {
             return;
         }
         let direction = connection.towards(to) as usize;
@@ -306,7 +314,7 @@ impl Sim {
         if other_end_notices {
             self.cut_connection(number);
         } else {
-            connection.closed_end = Some(end);
+            connection.close_at(end);
             connection.queues[direction as usize].close(self.now);
             self.connections.forget(end, number);
             self.end_disconnected(end);
@@ -362,7 +370,7 @@ impl Sim {
     pub(super) fn close(&mut self, from: ConnectionEnd) {
         if let Some((number, to)) = self.other_end(from) {
             if let Some(connection) = self.connections.all.get_mut(&number) {
-                connection.closed_end = Some(from);
+                connection.close_at(from);
             }
             self.connections.by_end.remove(&from);
             self.schedule_arrival(number, to, SimEvent::Close { connection: number, to });
@@ -410,6 +418,7 @@ impl Sim {
             accepted: false,
             streams: Default::default(),
             closed_end: None,
+            has_client_closed: false,
         };
         self.connections.all.insert(number, connection);
         self.connections.by_end.insert(dialer, number);
