@@ -375,15 +375,18 @@ impl Ledger {
         let configured = bridges.iter().map(|bridge| with_remote(bridge, &bridge.remote));
         self.bridges = Arc::new(Bridges::new(present.collect(), configured.collect()));
         for bridge in &Arc::clone(&self.bridges).all {
-            let key = bridge.local_key();
-            let session = self.brokers.session(&key);
+            let is_native = self.brokers.reports(&bridge.local);
+            let session = self.brokers.session(&bridge.local_key());
             let before = session.rules.replace(OutgoingRules::of(bridge));
             session.persistent = bridge.persistent;
             if before.is_some() && before != session.rules {
-                // The bridge sends all retained messages again. What waits may get another topic,
-                // or none.
+                // The bridge sends all retained messages again.
                 session.may_resend_retained = true;
-                session.forget_pending(&mut self.messages, self.now);
+                // A native broker sends what waits as it has queued it. Another may choose a new
+                // topic, or none.
+                if !is_native {
+                    session.forget_pending(&mut self.messages, self.now);
+                }
             }
         }
         self.brokers.index_subscribers();

@@ -209,7 +209,9 @@ impl Ledger {
         session: &SessionKey,
         listed: &SessionInventory,
     ) {
-        if listed.is_peer || self.behind_bridge(session).is_some() {
+        // The ledger learns the later addresses of a bridge only when it connects to them.
+        let is_of_bridge = self.bridges.all.iter().any(|it| it.remote_session == session.client);
+        if listed.is_peer || is_of_bridge || self.behind_bridge(session).is_some() {
             return;
         }
         let system = Arc::clone(&self.system);

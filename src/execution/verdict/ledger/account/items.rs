@@ -68,6 +68,8 @@ pub(super) struct Item {
     pub has_arrived_live: bool,
     /// Whether a retained copy has arrived first.
     pub began_retained: bool,
+    /// The hop of that copy, if a bridge has sent it. It is a repeat once the message itself arrives.
+    pub early_copy: Option<Arc<HopCause>>,
     pub extra_copies: u64,
     pub retained_copies: u64,
     /// Why it has not arrived, or has arrived again.
@@ -236,6 +238,7 @@ impl Items {
             has_arrived: false,
             has_arrived_live: false,
             began_retained: false,
+            early_copy: None,
             extra_copies: 0,
             retained_copies: 0,
             cause: None,

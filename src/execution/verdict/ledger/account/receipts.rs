@@ -175,6 +175,7 @@ impl Ledger {
         if !item.has_arrived {
             item.cause = None;
             item.began_retained = !is_live;
+            item.early_copy = retained_again.filter(|_| !is_for_subscribe).map(Arc::new);
         } else if !self.saw_all_packets() {
             // It may be an equal message, whose PUBLISH the trace lacks.
         } else if is_live && item.has_arrived_live {
@@ -182,6 +183,10 @@ impl Ledger {
                 item.cause = Some(Arc::new(self.cause_of_duplicate(message, event, delivery)));
             }
             item.extra_copies += 1;
+        } else if is_live && let Some(cause) = item.early_copy.take() {
+            item.cause.get_or_insert(cause);
+            item.began_retained = false;
+            item.retained_copies += 1;
         } else if let Some(cause) = retained_again
             && !is_for_subscribe
         {
