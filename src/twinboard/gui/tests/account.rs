@@ -107,6 +107,27 @@ fn an_edit_that_restarts_a_broker_without_a_disk_causes_no_miss() {
 }
 
 #[test]
+fn clicks_under_a_wrong_direction_are_named_as_not_counted_when_it_is_set_back() {
+    for (clicks, expected) in [(0, false), (2, true)] {
+        let mut lab = SimLab::of(&changed("dual-board", &[]));
+        let apply = |lab: &mut SimLab, changes| {
+            let folder = changed("dual-board", changes);
+            lab.execute(Command::ChangeSystem(
+                SimLab::of(&folder).snapshot().system,
+                Arc::new(folder),
+            ));
+            lab.snapshot().lab.account.uncounted.contains(&Uncounted::BeforeRule)
+        };
+        assert!(!apply(&mut lab, &[("card1 in 2", "card1 out 2")]));
+        for _ in 0..clicks {
+            lab.click("card1_monitor", 1);
+        }
+        assert_eq!(apply(&mut lab, &[]), expected, "{clicks} clicks");
+        assert_eq!(lab.snapshot().lab.account.count(Outcome::Missed), 0);
+    }
+}
+
+#[test]
 fn a_dismissed_miss_is_not_denied() {
     let mut lab = SimLab::of(&changed("counting", &[CLEAN_BRIDGE]));
     publish(lab.cut("bridge_to_broker2"), 100).mend("bridge_to_broker2");

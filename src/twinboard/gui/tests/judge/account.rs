@@ -70,6 +70,7 @@ pub(super) fn check(
             Some(_) => {}
         }
         let reason = cause.as_ref().map(|cause| cause.reason);
+        super::changed_bridges::check_reason(truth, &item, reason)?;
         let is_unexplained =
             matches!(reason, Some(Reason::Miss(Miss::NotSent) | Reason::Repeat(Repeat::SentAgain)));
         ensure(!is_unexplained, "the account has no cause", details)?;

@@ -95,8 +95,11 @@ impl Claims {
             if truth.is_missed_by_program(item) {
                 continue;
             }
-            let is_claimed =
-                states_by_item.get(item).is_some_and(|all| all.contains(&HopState::Delivered));
+            // A bridge discards what the subscription of an earlier rule has brought.
+            let is_claimed = states_by_item.get(item).into_iter().flatten().any(|state| {
+                *state == HopState::Delivered
+                    || (matches!(state, HopState::NoRule { .. }) && truth.has_no_rule_for(item))
+            });
             ensure(
                 is_claimed,
                 "received, but not called delivered",

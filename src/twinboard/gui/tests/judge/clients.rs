@@ -50,7 +50,7 @@ pub(super) struct Clients {
     /// What was queued for sessions that a step has ended.
     pub discarded: BTreeSet<Item>,
     epochs: BTreeMap<ClientId, usize>,
-    last_brokers: BTreeMap<ClientId, HostName>,
+    pub last_brokers: BTreeMap<ClientId, HostName>,
     /// The clients that have had sessions at different brokers.
     pub moved: BTreeSet<ClientId>,
     standings: BTreeMap<ClientId, Vec<(Duration, Standing)>>,

@@ -179,8 +179,10 @@ impl<'a> FinalVerdict<'a> {
             } else {
                 "a program misses a message without a word"
             };
-            let is_explained =
-                self.is_counted(promise) || self.has_gap(promise) || self.is_allowed(promise);
+            let is_explained = self.is_counted(promise)
+                || self.has_gap(promise)
+                || self.is_allowed(promise)
+                || self.has_lost_its_way(promise);
             ensure(is_explained, kind, details)?;
             let had_interest =
                 self.truth.had_interest(&item.0, &item.1) && !is_internal(&publication.topic);
@@ -196,6 +198,8 @@ impl<'a> FinalVerdict<'a> {
             && *qos == QoS::ExactlyOnce
             && self.truth.is_unique(&item.1)
             && !self.truth.retained.contains(&item.1)
+            // Each broker of a bridge has a session of its own for it. The account counts that duplicate.
+            && self.truth.remote_ends(&item.1).count() < 2
         {
             let has_cause = way.iter().any(|((broker, _), _)| self.has_cause(broker));
             ensure(has_cause, "a program gets a message twice without a word", details)?;
@@ -209,7 +213,7 @@ impl<'a> FinalVerdict<'a> {
         publication: &'p Publication,
         subscribers: &'p [Subscriber],
     ) -> Vec<Promise<'p>> {
-        let system = self.world.system();
+        let system = self.truth.systems_since(publication).next().expect("the present one");
         let Publication { node, topic, user, .. } = publication;
         let origins = brokers_at(system, &NodeName::new(node.as_str()));
         // With MQTT 3.1.1, a broker also acknowledges what its ACL forbids.
@@ -262,6 +266,18 @@ impl<'a> FinalVerdict<'a> {
             self.truth.is_clean_bridge(&session.1)
                 || self.truth.was_unsubscribed(session, topic, payload)
         })
+    }
+
+    /// Whether a later edit has left no way with QoS 1 or 2 to the subscriber, or a bridge has taken
+    /// the message to its second address.
+    fn has_lost_its_way(&self, promise: &Promise) -> bool {
+        let Promise { publication, subscriber, .. } = promise;
+        let origin = &publication.node;
+        let is_unpromised = |system| {
+            subscriber.promised_qos(system, &reach(system, origin, &publication.topic)).is_none()
+        };
+        self.truth.systems_since(publication).skip(1).any(is_unpromised)
+            || self.truth.took_second_address(&publication.payload)
     }
 
     /// Whether the account says that the subscriber lacks this message.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use twinboard_configuration::system::Role;
 use twinboard_messaging::random::Random;
 
-use super::schedule::{Action, Lab, Schedule, Step};
+use super::schedule::{Action, Lab, Schedule, Step, rules_in};
 
 const STEPS: usize = 30;
 /// The packets that a fault may select. PUBLISH is listed three times, so that it is chosen most often.
@@ -30,17 +30,8 @@ const PACKETS: [&str; 13] = [
 
 /// Makes a schedule for a system. The same seed gives the same schedule.
 pub(super) fn schedule(lab: &Lab, seed: u64) -> Schedule {
-    let mut generator = Generator {
-        lab,
-        random: Random(seed),
-        steps: Vec::new(),
-        repairs: Vec::new(),
-        faulty_cables: Vec::new(),
-        // A loss with an innocent explanation at hand could hide another one, so half of the schedules destroy nothing.
-        may_destroy: seed % 2 == 1,
-    };
-    // A later fault often repairs what an earlier one has broken, so a third of the schedules are short.
-    if seed % 3 == 2 {
+    let mut generator = Generator::new(lab, seed);
+    if is_quiet(seed) {
         generator.add_few_faults();
     } else {
         while generator.steps.len() < STEPS {
@@ -48,6 +39,32 @@ pub(super) fn schedule(lab: &Lab, seed: u64) -> Schedule {
         }
     }
     Schedule { seed, steps: generator.steps }
+}
+
+/// Makes a schedule in which bridges also get other rules, or move to their second addresses.
+pub(super) fn schedule_with_changed_bridges(lab: &Lab, seed: u64) -> Schedule {
+    let mut generator = Generator::new(lab, seed);
+    let mut bridges = lab.system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+    let with_two_addresses = bridges.find(|it| it.addresses.len() > 1).map(|it| it.name.as_str());
+    let steps = if is_quiet(seed) { 4 + generator.random_below(10) } else { STEPS };
+    while generator.steps.len() < steps {
+        match (generator.random_below(if is_quiet(seed) { 8 } else { 14 }), with_two_addresses) {
+            (0, Some(_)) if seed % 4 == 3 => generator.add_rule_edit(),
+            (0..2, Some(bridge)) => generator.add_failover(bridge),
+            (0..2, None) => generator.add_rule_edit(),
+            (2..5, _) => generator.add_console_message(),
+            (5, _) => generator.add_program_message(),
+            (6, _) => generator.add_repair(),
+            (7, _) => generator.add_cut_bridge(),
+            _ => generator.add_any(),
+        }
+    }
+    Schedule { seed, steps: generator.steps }
+}
+
+/// Whether the seed's schedule is short. A later fault often repairs what an earlier one has broken.
+pub(super) fn is_quiet(seed: u64) -> bool {
+    seed % 3 == 2
 }
 
 struct Generator<'a> {
@@ -61,7 +78,19 @@ struct Generator<'a> {
     may_destroy: bool,
 }
 
-impl Generator<'_> {
+impl<'a> Generator<'a> {
+    fn new(lab: &'a Lab, seed: u64) -> Self {
+        Self {
+            lab,
+            random: Random(seed),
+            steps: Vec::new(),
+            repairs: Vec::new(),
+            faulty_cables: Vec::new(),
+            // A loss with an innocent explanation at hand could hide another one, so half of the schedules destroy nothing.
+            may_destroy: seed % 2 == 1,
+        }
+    }
+
     fn random_below(&mut self, limit: usize) -> usize {
         usize::try_from(self.random.next_u64() % limit as u64).expect("it is below the limit")
     }
@@ -110,13 +139,49 @@ impl Generator<'_> {
                 self.repairs.clear();
                 self.faulty_cables.clear();
             }
-            _ if self.repairs.is_empty() => {}
-            _ => {
-                let index = self.random_below(self.repairs.len());
-                let repair = self.repairs.swap_remove(index);
-                self.add(repair);
-            }
+            _ => self.add_repair(),
         }
+    }
+
+    fn add_repair(&mut self) {
+        if !self.repairs.is_empty() {
+            let index = self.random_below(self.repairs.len());
+            let repair = self.repairs.swap_remove(index);
+            self.push(Action::parse(&repair));
+        }
+    }
+
+    /// A rule gets another topic, direction or QoS. A later step may set it back.
+    fn add_rule_edit(&mut self) {
+        let files = self.lab.folder.files.iter().filter(|(file, _)| file.contains(".conf"));
+        let rules =
+            files.flat_map(|(file, text)| rules_in(text).enumerate().map(move |it| (file, it)));
+        let (file, (index, old)) = self.choose(rules);
+        let mut words: Vec<_> = old.split(' ').collect();
+        match self.random_below(3) {
+            0 => words[1] = self.choose(self.lab.topics.iter().map(String::as_str).chain(["#"])),
+            1 => words[2] = self.choose(["in", "out", "both"]),
+            _ => words[3] = self.choose(["0", "1", "2"]),
+        }
+        self.push(Action::EditRule { file: file.clone(), index, rule: words.join(" ") });
+        self.repairs.push(format!("edit {file} {index} {old}"));
+    }
+
+    /// The broker at the first address of a bridge stops, mostly until the bridge has moved on.
+    fn add_failover(&mut self, bridge: &str) {
+        let mut bridges = self.lab.system.brokers().flat_map(|(.., broker)| &broker.bridges);
+        let first = bridges.find(|it| it.name.as_str() == bridge).and_then(|it| it.remote.as_ref());
+        let broker = format!("{{ broker = '{}' }}", first.expect("it is in the system"));
+        self.add_fault("stop", "start", &broker);
+        let wait = Duration::from_secs(self.choose([0, 3, 3]));
+        self.steps.last_mut().expect("the stop").pause += wait;
+    }
+
+    /// Messages that wait for a bridge meet its next rules, or its next address.
+    fn add_cut_bridge(&mut self) {
+        let bridges = self.lab.system.brokers().flat_map(|(.., broker)| &broker.bridges);
+        let cable = format!("'{}'", self.choose(bridges).name);
+        self.add_fault("cut", "mend", &cable);
     }
 
     /// Adds some faults that overlap, mostly of brokers, with a message here and there.

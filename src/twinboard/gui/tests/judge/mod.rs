@@ -18,6 +18,7 @@
 
 mod account;
 mod cards;
+mod changed_bridges;
 mod claims;
 mod clients;
 mod examples;
@@ -75,6 +76,8 @@ struct Comparisons {
 /// A simulated world, and all that the judge has noted about it.
 struct Run {
     world: World,
+    /// The files of the system that runs, with the edits so far.
+    folder: Folder,
     truth: Truth,
     /// What the Lab has said about messages so far.
     claims: Claims,
@@ -93,6 +96,7 @@ impl Run {
         truth.look(&mut world);
         Self {
             world,
+            folder: lab.folder.clone(),
             truth,
             claims: Claims::default(),
             states: SeenStates::default(),
@@ -244,16 +248,18 @@ fn play_steps(run: &mut Run, lab: &Lab, seed: u64, steps: &[Step]) -> Result<(),
                 starts += 1;
                 run.restart(lab, *cleanly, seed + starts);
             }
+            Action::EditRule { file, index, rule } => run.edit_rule(file, *index, rule),
         }
         run.wait_and_compare(step.pause)?;
     }
     Ok(())
 }
 
-/// Undoes the faults, checks the final verdict, and then whether the system works.
+/// Undoes the edits and the faults, checks the final verdict, and then whether the system works.
 fn finish(run: &mut Run, lab: &Lab, seed: u64) -> Result<(), Falsehood> {
     // A script may also end with its faults, or right after their repair.
     FinalVerdict::of(&mut run.world.clone(), &run.truth).check_breaches()?;
+    run.apply(lab.folder.clone());
     repair::undo_faults(run, &lab.system, seed);
     run.wait(Duration::from_secs(2));
     FinalVerdict::of(&mut run.world.clone(), &run.truth).check_breaches()?;

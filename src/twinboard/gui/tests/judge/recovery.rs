@@ -169,10 +169,15 @@ pub(super) fn check_retained(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
                     continue; // It is a spare board.
                 }
                 let there = retained_at(&other).remove(&other_topic);
-                // Behind a bridge that forwards in one direction, a client may have published a message of its own.
+                // Behind a bridge that forwards in one direction, a message may have come from elsewhere.
                 let is_one_way = !reach(system, &other, &other_topic).contains_key(&origin);
                 let is_local = there.as_ref().is_some_and(|payload| {
-                    run.truth.was_published_at(&other, &other_topic, payload)
+                    run.truth.publications_of(payload).any(|it| {
+                        let node = &it.node;
+                        (*node == other && it.topic == other_topic)
+                            || (system.brokers().any(|(_, host, _)| host.name == *node)
+                                && !reach(system, node, &it.topic).contains_key(&origin))
+                    })
                 });
                 let is_new = run.truth.last_read(&payload) + LOOK_EVERY > run.world.now();
                 if there.as_ref() == Some(&payload) || is_one_way && is_local || is_new {

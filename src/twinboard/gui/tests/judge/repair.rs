@@ -39,6 +39,14 @@ impl StoppedBridges {
             broker.run().is_alive() && restarted != Some(broker.name())
         });
     }
+
+    /// Forgets the bridges of the brokers that an edit restarts.
+    pub(super) fn follow_edit(&mut self, old: &System, new: &System) {
+        self.0.retain(|bridge| {
+            let (broker, _) = old.bridge_index(bridge).expect("a bridge of the system");
+            new.has_same(old.node(broker))
+        });
+    }
 }
 
 /// Ends the open faults, in an order and with pauses that the seed chooses.

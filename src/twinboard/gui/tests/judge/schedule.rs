@@ -23,6 +23,7 @@ const KILL_LAB: &str = "kill the lab and start it";
 /// A system, and the names that its schedules can use.
 pub(super) struct Lab {
     scenario: CheckedScenario,
+    pub folder: Folder,
     pub system: Arc<System>,
     pub cables: Vec<String>,
     /// For each subscription of a program, a topic that it matches; and one that nobody subscribes to.
@@ -49,6 +50,8 @@ pub(super) enum Action {
     Script(String),
     /// Closes or kills the whole lab, and starts it again from its disks.
     RestartLab { cleanly: bool },
+    /// Replaces the `topic` line with this index in a config file, and applies the files.
+    EditRule { file: String, index: usize, rule: String },
 }
 
 impl Lab {
@@ -65,6 +68,7 @@ impl Lab {
         let topics = topics.filter(|topic| !topic.starts_with("twinboard/"));
         Self {
             scenario: open(),
+            folder: folder.clone(),
             cables: cables.iter().map(|cable| cable.name.to_string()).collect(),
             topics: topics.chain(["other".to_owned()]).collect(),
             system,
@@ -119,13 +123,29 @@ impl Lab {
 impl Step {
     pub(super) fn parse(line: &str) -> Self {
         let (action, seconds) = line.rsplit_once("; ").expect("a step and its pause");
-        let action = match action {
-            CLOSE_LAB => Action::RestartLab { cleanly: true },
-            KILL_LAB => Action::RestartLab { cleanly: false },
-            text => Action::Script(text.to_owned()),
-        };
-        Self { action, pause: Duration::from_secs_f64(seconds.parse().expect("seconds")) }
+        let pause = Duration::from_secs_f64(seconds.parse().expect("seconds"));
+        Self { action: Action::parse(action), pause }
     }
+}
+
+impl Action {
+    /// An edit has the form `edit board2.conf 0 topic sensors/card1 out 2`.
+    pub(super) fn parse(text: &str) -> Self {
+        if let ["edit", file, index, rule] = text.splitn(4, ' ').collect::<Vec<_>>()[..] {
+            let index = index.parse().expect("the index of a rule");
+            return Self::EditRule { file: file.to_owned(), index, rule: rule.to_owned() };
+        }
+        match text {
+            CLOSE_LAB => Self::RestartLab { cleanly: true },
+            KILL_LAB => Self::RestartLab { cleanly: false },
+            _ => Self::Script(text.to_owned()),
+        }
+    }
+}
+
+/// The `topic` lines of a config file.
+pub(super) fn rules_in(conf: &str) -> impl Iterator<Item = &str> {
+    conf.lines().filter(|line| line.starts_with("topic "))
 }
 
 impl fmt::Display for Schedule {
@@ -136,6 +156,7 @@ impl fmt::Display for Schedule {
                 Action::Script(text) => text,
                 Action::RestartLab { cleanly: true } => CLOSE_LAB,
                 Action::RestartLab { cleanly: false } => KILL_LAB,
+                Action::EditRule { file, index, rule } => &format!("edit {file} {index} {rule}"),
             };
             writeln!(f, "    {action}; {:.6}", step.pause.as_secs_f64())?;
         }

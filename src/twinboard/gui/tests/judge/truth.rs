@@ -22,7 +22,7 @@ use twinboard_messaging::broker::durable::{Stage, StoredState};
 use twinboard_messaging::broker::status::SessionStatus;
 use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::mqtt::QoS;
-use twinboard_messaging::mqtt::{ClientId, Message, Packet, PacketId, Topic};
+use twinboard_messaging::mqtt::{ClientId, Direction, Message, Packet, PacketId, Topic};
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
@@ -55,12 +55,16 @@ pub(super) struct Publication {
     pub payload: Content,
     pub qos: QoS,
     pub user: Option<String>,
+    /// The number of edits before it.
+    pub edits: usize,
 }
 
 /// All that the judge has seen directly in the brokers and on the cables.
 #[derive(Default)]
 pub(super) struct Truth {
     system: Arc<System>,
+    /// The system before each edit, in all starts of the lab.
+    before_edits: Vec<Arc<System>>,
     pub held: Vec<Held>,
     pub clients: Clients,
     /// The connections on which a cable has dropped a packet.
@@ -92,6 +96,8 @@ pub(super) struct Truth {
     pub not_promised: BTreeSet<Content>,
     /// When a broker has last read each content.
     last_read: BTreeMap<Content, Duration>,
+    /// For each content, the remote brokers with which bridges that have several addresses have exchanged it.
+    remote_ends: BTreeMap<Content, BTreeSet<HostName>>,
     /// The brokers of which a step has erased a disk.
     erased: BTreeSet<HostName>,
     /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
@@ -169,6 +175,9 @@ impl Truth {
 
     /// Notes which losses a command may cause. Call it before the world executes the command.
     pub(super) fn note_command(&mut self, command: &Command) {
+        if let Command::ChangeSystem(system, _) = command {
+            self.before_edits.push(std::mem::replace(&mut self.system, Arc::clone(system)));
+        }
         if let Command::EndSession { client, .. } = command {
             self.may_end.insert(client.clone());
         }
@@ -379,6 +388,10 @@ impl Truth {
                 }
                 let subscribing = self.subscribing.iter().filter(|(_, open)| !open.is_empty());
                 self.early.extend(subscribing.map(|(client, _)| (client.clone(), content.clone())));
+                if self.bridges().any(|it| it.name == cable.as_str() && it.addresses.len() > 1) {
+                    let remote = if is_from_dialer { &to } else { &from };
+                    self.remote_ends.entry(content.clone()).or_default().extend(remote.clone());
+                }
                 let is_broker = |name| self.system.brokers().any(|(_, host, _)| host.name == name);
                 // The session for which this PUBLISH is a delivery. A client's own PUBLISH is none.
                 let session = if from.is_none() {
@@ -395,6 +408,7 @@ impl Truth {
                         payload: content.clone(),
                         qos: publish.qos,
                         user: self.users.get(&connection).cloned(),
+                        edits: self.before_edits.len(),
                     });
                     None
                 } else if is_from_dialer {
@@ -436,6 +450,14 @@ impl Truth {
         self.system.name == "backup-by-programs"
     }
 
+    /// Whether the receiver is a bridge that has no incoming rule for this message.
+    pub(super) fn has_no_rule_for(&self, (client, content): &Item) -> bool {
+        self.bridges().filter(|bridge| bridge.remote_clientid == *client).any(|bridge| {
+            let mut topics = self.publications_of(content).map(|publication| &publication.topic);
+            topics.all(|topic| bridge.rules.forward(Direction::In, topic).is_none())
+        })
+    }
+
     pub(super) fn is_clean_bridge(&self, client: &ClientId) -> bool {
         self.bridges().any(|bridge| {
             bridge.cleansession
@@ -462,6 +484,27 @@ impl Truth {
             !self.not_promised.contains(payload)
                 && topics.is_some_and(|topics| topics.contains(topic))
         })
+    }
+
+    /// The system in which a message was published, and those that edits have made since.
+    pub(super) fn systems_since(&self, publication: &Publication) -> impl Iterator<Item = &System> {
+        self.before_edits[publication.edits..].iter().chain([&self.system]).map(Arc::as_ref)
+    }
+
+    /// The brokers with which a bridge that has several addresses has exchanged a message.
+    pub(super) fn remote_ends(&self, content: &Content) -> impl Iterator<Item = &HostName> {
+        self.remote_ends.get(content).into_iter().flatten()
+    }
+
+    /// Whether a message has crossed a bridge while that was not at its first address.
+    pub(super) fn took_second_address(&self, content: &Content) -> bool {
+        let bridges = || self.system.brokers().flat_map(|(.., broker)| &broker.bridges);
+        let first_addresses = || bridges().filter_map(|bridge| bridge.remote.as_ref());
+        self.remote_ends(content).any(|end| first_addresses().all(|it| it.as_str() != end.as_str()))
+    }
+
+    pub(super) fn publications_of(&self, content: &Content) -> impl Iterator<Item = &Publication> {
+        self.publications.iter().filter(move |publication| publication.payload == *content)
     }
 
     pub(super) fn was_published_at(&self, node: &HostName, topic: &Topic, payload: &Bytes) -> bool {
@@ -525,11 +568,13 @@ impl Truth {
         if self.bridges().any(|bridge| bridge.local_clientid == *client) {
             return false;
         }
+        // An old subscription with QoS 0 lasts until the bridge has connected with its edited rule.
+        let is_bridge = self.bridges().any(|bridge| bridge.remote_clientid == *client);
         self.reads_at(broker, content).iter().any(|(_, sessions)| {
             let sessions = sessions.iter().filter(|session| session.client == *client);
-            !sessions
-                .flat_map(|session| &session.subscriptions)
-                .any(|(filter, _)| filter.matches(topic))
+            !sessions.flat_map(|session| &session.subscriptions).any(|(filter, qos)| {
+                filter.matches(topic) && (!is_bridge || *qos > QoS::AtMostOnce)
+            })
         })
     }
 
