@@ -9,10 +9,12 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::time::SystemTime;
 
 use twinboard_configuration::conf::ConfText;
 use twinboard_configuration::conf::mosquitto::Document;
 use twinboard_configuration::files::folder::transaction::{Contents, Transaction};
+use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
 
 use super::process::{Process, ProcessEventHandler, ProcessOptions};
 use super::{EngineError, find_program, free_ports, io_error, output_of};
@@ -29,6 +31,8 @@ const EXTRA_FOLDERS: &[&str] = &[
 
 /// The start of the log line about a client whose queue is full. [mosquitto 2.0, `src/database.c`]
 const DROP_PREFIX: &str = "Outgoing messages are being dropped for client ";
+
+const CONF_FILE: &str = "mosquitto.conf";
 
 /// What [`start`] needs to start a mosquitto.
 pub struct StartOptions<'a> {
@@ -77,7 +81,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
     let ports = free_ports(options.listeners)?;
     let replacements =
         Replacements { ports: &ports, bridges: options.bridges, folder: &state, root: is_root() };
-    let conf = state.join("mosquitto.conf");
+    let conf = state.join(CONF_FILE);
     let mut document = Document::new(&options.conf.text);
     let mut files = Contents::new();
     // Mosquitto reads only files, so a password or ACL file that is not saved yet gets a copy here.
@@ -124,6 +128,35 @@ fn name_apparmor(error: EngineError) -> EngineError {
             ))
         }
         other => other,
+    }
+}
+
+/// When a mosquitto was last started with this state folder. Each start writes its conf.
+pub(crate) fn last_start(state: &Path) -> Option<SystemTime> {
+    std::fs::metadata(state.join(CONF_FILE)).and_then(|conf| conf.modified()).ok()
+}
+
+/// The bytes of a mosquitto's persistence file.
+pub(crate) struct SavedState(Vec<u8>);
+
+impl SavedState {
+    /// Reads the file in this state folder. One that cannot be read counts as empty.
+    pub(crate) fn read(state: &Path) -> Self {
+        let conf = std::fs::read_to_string(state.join(CONF_FILE)).unwrap_or_default();
+        let named = conf.lines().rev().find_map(|it| it.trim().strip_prefix("persistence_file"));
+        let file = state.join(named.map_or("mosquitto.db", str::trim));
+        Self(std::fs::read(file).unwrap_or_default())
+    }
+
+    /// A subscription is saved as the lengths of the client id and the filter, the QoS, three more
+    /// bytes, and the two texts. [mosquitto 2.0, `PF_sub` in `src/persist.h`]
+    pub(crate) fn has_subscription(&self, client: &ClientId, filter: &Filter, qos: QoS) -> bool {
+        let texts = [client.as_str(), filter.as_str()];
+        let lengths = texts.map(|text| u16::try_from(text.len()).unwrap_or(0).to_be_bytes());
+        let head = [lengths.as_flattened(), &[qos.level()]].concat();
+        let tail = texts.concat().into_bytes();
+        let mut records = self.0.windows(head.len() + 3 + tail.len());
+        records.any(|record| record.starts_with(&head) && record.ends_with(&tail))
     }
 }
 

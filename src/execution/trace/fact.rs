@@ -207,6 +207,8 @@ pub enum RelayGap {
     Message(Refusal),
     /// The retained messages for this filter beyond those that rumqttd sends, if there are any.
     Retained(Filter),
+    /// The newest retained messages for this filter, if a renewed subscription has replaced them.
+    Renewed(Filter),
 }
 
 impl fmt::Display for RelayGap {
@@ -217,6 +219,11 @@ impl fmt::Display for RelayGap {
                 f,
                 "retained messages for {filter} may be missing, because rumqttd sends only \
                  {MAX_RETAINED} for a filter"
+            ),
+            Self::Renewed(filter) => write!(
+                f,
+                "old retained messages for {filter} may have replaced newer ones, because the \
+                 relay had to subscribe anew"
             ),
         }
     }

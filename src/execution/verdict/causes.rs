@@ -155,6 +155,8 @@ pub enum RumqttdLimit {
     Group,
     /// It has sent a message of a shared subscription again.
     GroupRepeat,
+    /// A relay has subscribed anew, which may have brought back old retained messages.
+    RelayRenewed,
 }
 
 impl RumqttdLimit {
@@ -515,6 +517,9 @@ impl Cause {
                 | RumqttdLimit::Group
                 | RumqttdLimit::GroupRepeat,
             ) => "write `persistence true` for Twinboard's journal, or use another engine",
+            Self::Rumqttd(RumqttdLimit::RelayRenewed) => {
+                "publish the present values again, or give each direction its own topics"
+            }
             Self::Rumqttd(_) => "use the engine native or mosquitto",
             Self::CutHandshake => {
                 "use the engine native or mosquitto, or let Twinboard's journal do rumqttd's \

@@ -118,6 +118,7 @@ impl Ledger {
                 let limit = match gap {
                     RelayGap::Message(_) => RumqttdLimit::RelayMessage,
                     RelayGap::Retained(_) => RumqttdLimit::RelayRetained,
+                    RelayGap::Renewed(_) => RumqttdLimit::RelayRenewed,
                 };
                 let relay =
                     SessionKey { broker: Endpoint::Board(board), client: ClientId::new(&bridge) };

@@ -3,6 +3,9 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::SystemTime;
 
 use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
 use twinboard_configuration::system::Broker;
@@ -10,11 +13,17 @@ use twinboard_messaging::broker::{BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe,
 };
-use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, PacketId, QoS, Reason};
+use twinboard_messaging::mqtt::{
+    ClientId, Direction, Filter, Message, PacketId, QoS, Reason, TopicSet,
+};
 use twinboard_messaging::net::{QueryClient, RetainedQuery};
 use twinboard_messaging::program::driver::{describe_io, describe_refusal};
 
 use super::memory::Progress;
+use crate::engine::mosquitto::{self, SavedState};
+
+/// Stands for the start of an external broker, which may have restarted while Twinboard did not run.
+static OWN_START: LazyLock<SystemTime> = LazyLock::new(SystemTime::now);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerKind {
@@ -29,6 +38,16 @@ impl BrokerKind {
     }
 }
 
+/// What tells whether a resumed session still has all its subscriptions.
+#[derive(Debug)]
+pub(super) enum Storage {
+    /// The broker saves a subscription before its SUBACK, or saves nothing.
+    Reliable,
+    /// After a kill, mosquitto resumes the sessions of its last save, which is in this folder.
+    Mosquitto(PathBuf),
+    External,
+}
+
 /// What a relay knows of one of its two brokers.
 #[derive(Debug)]
 pub(super) struct End {
@@ -39,6 +58,7 @@ pub(super) struct End {
     /// Its `max_inflight_messages`.
     pub max_inflight: u16,
     pub progress: Progress,
+    pub storage: Storage,
     /// The filters of the SUBSCRIBE that has no SUBACK yet.
     requested: Vec<(Filter, QoS)>,
     /// The filters that the last SUBACK has refused.
@@ -63,6 +83,7 @@ impl End {
                 |broker| broker.settings.limits.max_inflight_messages,
             ),
             progress: Progress::default(),
+            storage: Storage::Reliable,
             requested: Vec::new(),
             refused: Vec::new(),
             takes_flag: true,
@@ -112,6 +133,7 @@ impl End {
                     if !answer.session_present {
                         self.progress.granted.clear();
                     }
+                    self.forget_unsaved(bridge);
                     self.requested.clear();
                     return Ok((socket, !answer.session_present));
                 }
@@ -119,6 +141,47 @@ impl End {
                 reason => return Err(describe_refusal(reason, has_login)),
             }
         }
+    }
+
+    /// Forgets the subscriptions that the broker may have lost, if it has started since they were granted.
+    fn forget_unsaved(&mut self, bridge: &BridgeSettings) {
+        let start = match &self.storage {
+            Storage::Reliable => return,
+            Storage::Mosquitto(folder) => mosquitto::last_start(folder),
+            Storage::External => Some(*OWN_START),
+        };
+        if std::mem::replace(&mut self.progress.broker_start, start) == start {
+            return;
+        }
+        let mut granted = std::mem::take(&mut self.progress.granted);
+        if let Storage::Mosquitto(folder) = &self.storage {
+            let saved = SavedState::read(folder);
+            granted.retain(|filter, qos| saved.has_subscription(self.client(bridge), filter, *qos));
+        } else {
+            // Nothing tells, so the relay renews those whose retained messages can do no harm.
+            granted.retain(|filter, _| self.is_two_way(bridge, filter));
+        }
+        self.progress.granted = granted;
+    }
+
+    /// Whether the bridge also brings messages for this filter to this broker. Then the other broker
+    /// may have a newer retained message than this one.
+    pub(super) fn is_two_way(&self, bridge: &BridgeSettings, filter: &Filter) -> bool {
+        let outgoing = TopicSet::of(filter);
+        let mut incoming = bridge.rules.subscribing(self.way.opposite());
+        incoming
+            .any(|(_, rule)| TopicSet::of(rule.filter(self.way)).intersection(&outgoing).is_some())
+    }
+
+    /// A filter of the open SUBSCRIBE with which a resumed session gets retained messages that
+    /// nobody has asked for, and that may be outdated. rumqttd sends none for a known filter.
+    pub(super) fn risky_renewal(&self, bridge: &BridgeSettings) -> Option<Filter> {
+        if self.kind.is_rumqttd() {
+            return None;
+        }
+        let requests = self.requested.iter().filter(|request| !self.refused.contains(request));
+        let mut filters = requests.map(|(filter, _)| filter);
+        filters.find(|it| !self.progress.owed.contains(*it) && self.is_two_way(bridge, it)).cloned()
     }
 
     pub(super) fn filters(&self, bridge: &BridgeSettings) -> impl Iterator<Item = (Filter, QoS)> {
@@ -238,5 +301,40 @@ impl End {
         }
         let payload = if is_up { "1" } else { "0" };
         Some(Message::new(bridge.notification_topic(), payload, QoS::AtMostOnce, true))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use twinboard_configuration::conf::mosquitto::Config;
+
+    use super::*;
+
+    /// The record that mosquitto 2.0.11 saves for a subscription of `me` to `a` with QoS 1.
+    const SAVED: &[u8] = b"\0\0\0\0\0\x02\0\x01\x01\x0c\0\0mea";
+
+    #[test]
+    fn only_a_new_start_of_the_broker_renews_what_it_may_not_have_saved() {
+        let text = "connection b\naddress a\nremote_clientid me\ntopic a in 1\ntopic b both 1\n";
+        let bridge =
+            Config::parse("b.conf", text, "host").expect("valid").settings.bridges.remove(0);
+        let folder = tempfile::tempdir().expect("a folder");
+        let state = folder.path().to_owned();
+        std::fs::write(state.join("mosquitto.conf"), "persistence_file a.db\n").expect("written");
+        std::fs::write(state.join("a.db"), SAVED).expect("written");
+        for (storage, kept) in [
+            (Storage::Reliable, &["a", "b"][..]),
+            (Storage::Mosquitto(state), &["a"]),
+            (Storage::External, &["b"]),
+        ] {
+            let mut end =
+                End { storage, ..End::new(Direction::In, ([127, 0, 0, 1], 0).into(), None) };
+            for expected in [kept, &["a", "b"]] {
+                end.progress.granted = end.filters(&bridge).collect();
+                end.forget_unsaved(&bridge);
+                let granted: Vec<_> = end.progress.granted.keys().map(Filter::as_str).collect();
+                assert_eq!(granted, expected, "{:?}", end.storage);
+            }
+        }
     }
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,9 @@ pub(super) struct Progress {
     pub granted: BTreeMap<Filter, QoS>,
     /// The filters whose retained messages the other broker has not got yet.
     pub owed: BTreeSet<Filter>,
+    /// The start of the broker for which `granted` holds, if a start can lose subscriptions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker_start: Option<SystemTime>,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -49,6 +53,11 @@ impl RelayMemory {
         Self { file, relays: Arc::new(Mutex::new(relays)) }
     }
 
+    /// Whether a relay has run with other `sessions` than these: see [`Self::recall`].
+    pub(super) fn had_other_sessions(&self, name: &str, sessions: &str) -> bool {
+        self.relays.lock().get(name).is_some_and(|last| last.sessions != sessions)
+    }
+
     /// How far a new relay is at its two brokers. `sessions` names all that its sessions depend on
     /// besides its rules; if that has changed, it subscribes anew.
     pub(super) fn recall(
@@ -69,6 +78,7 @@ impl RelayMemory {
             for (side, progress) in relay.progress.iter_mut().enumerate() {
                 if last.sessions == relay.sessions {
                     progress.granted.clone_from(&last.progress[side].granted);
+                    progress.broker_start = last.progress[side].broker_start;
                 }
                 // The session may still have the filter of a new rule, from an even older one.
                 let owed = relay.routes[side].iter().filter(|route| {
@@ -107,7 +117,8 @@ mod tests {
     #[test]
     fn subscriptions_are_recalled_only_while_the_sessions_are_the_relays_own() {
         const FILE: &str = r#"{"b": {"sessions": "same", "routes": [[], [["a/#", "a/#"]]],
-            "progress": [{"granted": {}, "owed": []}, {"granted": {"a/#": 1}, "owed": []}]}}"#;
+            "progress": [{"granted": {}, "owed": []}, {"granted": {"a/#": 1}, "owed": [],
+            "broker_start": {"secs_since_epoch": 1, "nanos_since_epoch": 0}}]}}"#;
         let conf = Config::parse("b.conf", "connection b\naddress a\ntopic a/# in 1\n", "host");
         let rules = conf.expect("valid").settings.bridges.remove(0).rules;
         let folder = tempfile::tempdir().expect("a folder");
@@ -123,6 +134,7 @@ mod tests {
             let memory = RelayMemory::open(file.clone(), |_| true);
             let [_, remote] = memory.recall("b", sessions.to_owned(), &rules);
             assert_eq!((remote.granted.len(), remote.owed.len()), (count, 0));
+            assert_eq!(remote.broker_start.is_some(), count > 0);
         }
     }
 }

@@ -22,13 +22,14 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::{Broker, HostName, Target};
 use twinboard_messaging::broker::inventory::{Inventory, Listed};
 use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
 use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use twinboard_messaging::mqtt::Direction;
 
-use self::end::End;
+use self::end::{End, Storage};
 use self::memory::RelayMemory;
 use self::task::Task;
 use super::WorldContext;
@@ -85,7 +86,21 @@ impl Relays {
                 End::new(Direction::Out, address, Some(broker)),
                 End::new(Direction::In, remote, other),
             ];
+            ends[0].storage = storage_of(board, broker, context);
+            ends[1].storage = match (&target, other) {
+                (Target::Node(name), Some(other)) => {
+                    storage_of(&HostName::new(name.as_str()), other, context)
+                }
+                _ => Storage::External,
+            };
             let sessions = describe_sessions(bridge, broker, &target, other);
+            let report_gap = gap_reporter(board, bridge, context);
+            if memory.had_other_sessions(&bridge.name, &sessions)
+                && let Some((filter, _)) =
+                    ends[0].filters(bridge).find(|(filter, _)| ends[0].is_two_way(bridge, filter))
+            {
+                report_gap(RelayGap::Renewed(filter));
+            }
             [ends[0].progress, ends[1].progress] =
                 memory.recall(&bridge.name, sessions, &bridge.rules);
             let (sender, status) = watch::channel(first_status(bridge));
@@ -96,7 +111,7 @@ impl Relays {
                 status: sender,
                 clock: context.clock,
                 log: logger(board, bridge, context),
-                report_gap: gap_reporter(board, bridge, context),
+                report_gap,
             };
             // If this fails, the first connection tries again, and shows the reason.
             let _ = tokio::time::timeout(START_TIMEOUT, task.open_local_session()).await;
@@ -199,6 +214,14 @@ fn describe_sessions(
         local.engine.name(),
         remote.map_or("the broker", |broker| broker.engine.name())
     )
+}
+
+fn storage_of(board: &HostName, broker: &Broker, context: &WorldContext<'_>) -> Storage {
+    match broker.engine {
+        Engine::Mosquitto => Storage::Mosquitto(context.data.engine(board, broker.engine.name())),
+        Engine::Remote(_) => Storage::External,
+        _ => Storage::Reliable,
+    }
 }
 
 fn first_status(bridge: &BridgeSettings) -> BridgeStatus {

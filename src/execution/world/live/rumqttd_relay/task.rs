@@ -49,10 +49,13 @@ impl Task {
     /// Subscribes at the local broker, so that it queues messages even if the remote one cannot be
     /// reached.
     pub(super) async fn open_local_session(&mut self) -> Result<(), String> {
-        let (mut socket, _) = self.connect_to(LOCAL).await?;
+        let (mut socket, is_new) = self.connect_to(LOCAL).await?;
         let end = &mut self.ends[LOCAL];
         if let Some(subscription) = end.subscribe(&self.bridge, |_| false) {
             socket.queue(&subscription);
+            if !is_new && let Some(filter) = end.risky_renewal(&self.bridge) {
+                (self.report_gap)(RelayGap::Renewed(filter));
+            }
             while end.awaits_suback() {
                 let packet =
                     socket.receive().await.map_err(|error| describe_io(&error, end.address))?;
@@ -147,8 +150,8 @@ impl Task {
         if is_new {
             let other = self.ends[side].way.opposite() as usize;
             self.ends[other].owe_all_retained(&self.bridge);
-            remember(&self.memory, &self.bridge, &self.ends);
         }
+        remember(&self.memory, &self.bridge, &self.ends);
         Ok((socket, is_new))
     }
 
@@ -167,6 +170,9 @@ impl Task {
         );
         let mut syncs = [LOCAL, REMOTE]
             .map(|side| begin(bridge, &mut ends[side], &mut sockets[side], is_new[side]));
+        let resumed = ends.iter().filter(|end| !is_new[end.way as usize]);
+        let renewed = resumed.filter_map(|end| end.risky_renewal(bridge));
+        renewed.map(RelayGap::Renewed).for_each(&*report_gap);
         for end in ends.iter().filter(|end| syncs[end.way as usize] != RetainedSync::Idle) {
             splice.await_retained(end.way);
         }
