@@ -200,6 +200,8 @@ fn judge_deliveries(
         for (delivery, present) in ledger.statuses(message, &mut sessions) {
             match status_of(message, delivery, present) {
                 DeliveryStatus::Fulfilled => {}
+                // The account has these as in doubt, until their client is back.
+                DeliveryStatus::Waiting if ledger.is_beyond_queue_limit(message, delivery) => {}
                 DeliveryStatus::Waiting => verdict.counts.waiting += 1,
                 DeliveryStatus::UnderWay => verdict.counts.under_way += 1,
                 DeliveryStatus::Stalled => verdict.counts.stalled += 1,

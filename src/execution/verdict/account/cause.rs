@@ -128,6 +128,8 @@ pub enum Doubt {
     RulesChanged,
     /// A will was due, and no packet shows that the broker has published it.
     UnreportedWill,
+    /// A member of a group has left without acknowledging it, and may or may not have read it.
+    MemberLeft,
     /// The ledger has had to forget the message.
     Forgotten,
     /// Packets are missing in the trace.

@@ -112,6 +112,9 @@ impl SubscriberAccount {
                 "{name} got {messages} more than once ({} extra copies)",
                 exception.extra_copies
             ),
+            Outcome::Unknown if exception.cause.reason == Reason::Doubt(Doubt::MemberLeft) => {
+                format!("it is unknown whether {name} got {messages} exactly once")
+            }
             Outcome::Unknown => format!("it is unknown whether {name} gets {messages}"),
             Outcome::OnItsWay => format!("{name} still waits for {messages}"),
             Outcome::RetainedAgain => {
@@ -208,6 +211,10 @@ fn doubt_text(doubt: Doubt, broker: &str, via: &str) -> String {
         }
         Doubt::RulesChanged => format!("the rules of {via} have changed meanwhile"),
         Doubt::UnreportedWill => format!("a will was due, and {broker} was not seen to send it"),
+        Doubt::MemberLeft => {
+            "a member left before its acknowledgement, and no packet shows what it had read"
+                .to_owned()
+        }
         Doubt::Forgotten => "there were too many messages to remember".to_owned(),
         Doubt::NotRecorded => "some packets were too fast to be recorded".to_owned(),
     }

@@ -423,7 +423,6 @@ impl Ledger {
         self.unread.clear_subscriptions(key);
         self.restarts.take_lost_session(key);
         self.rumqttd.session_ended(key);
-        self.displaced.clear(key);
         let session = self.session(key);
         let rules = session.rules.take();
         let ended = std::mem::replace(session, Session { rules, ..Session::default() });
@@ -553,8 +552,6 @@ impl Ledger {
             session.queue.update(false, at);
             let has_ended = !session.persistent && session.rules.is_none();
             self.cut_handshakes(key);
-            self.rumqttd.connection_ended(key);
-            self.displaced.clear(key);
             if has_ended {
                 self.end_session(key, false);
                 self.brokers.get_or_add(&key.broker).sessions.remove(&key.client);
@@ -563,6 +560,7 @@ impl Ledger {
                 self.lose_unsaved(key);
                 self.lose_refused_copies(key);
             }
+            self.rumqttd.connection_ended(key);
         }
         // The broker no longer waits for a standby at the other end of this connection.
         if self.is_standby_link(connection) {

@@ -12,6 +12,7 @@ use twinboard_messaging::broker::event::DropReason;
 use super::doubts::Doubts;
 use super::message::{Delivery, DeliveryProgress, Message};
 use super::{Ledger, Session, SessionKey};
+use crate::verdict::journey::HopState;
 
 type LastSessions<'a> = Vec<(&'a SessionKey, Option<&'a Session>)>;
 
@@ -65,6 +66,12 @@ impl Ledger {
         let is_stalled =
             |number| self.tracker().connection(number).is_some_and(|connection| connection.dropped);
         self.doubts.status(message, delivery, session, is_stalled, self.now)
+    }
+
+    /// Whether the broker has probably dropped a delivery from a full queue, without a report.
+    pub(crate) fn is_beyond_queue_limit(&self, message: &Message, delivery: &Delivery) -> bool {
+        let delay = self.journeys.log().delay_of(message.key, &delivery.to.client);
+        delay == Some(&HopState::BeyondQueueLimit) && delivery.progress == DeliveryProgress::NotSent
     }
 
     /// The status when no more packets are expected.

@@ -5,7 +5,6 @@
 //! the end of the handshake finishes that delivery. On a bridge both ends are brokers, so one
 //! packet has both meanings.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
@@ -14,28 +13,10 @@ use super::Ledger;
 use super::connections::ConnectionEnd;
 use super::message::{DeliveryProgress, Message, MessageKey};
 use super::outgoing::PublishPacket;
-use super::session::DeliveryKey;
 use crate::trace::{Endpoint, Entry, PacketEvent};
 use crate::verdict::Cause;
 use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
-
-/// The deliveries that lack only their PUBCOMP, and whose packet id the broker has already given to
-/// another message: see [`Quirk::ReusesPacketIds`].
-#[derive(Debug, Clone, Default)]
-pub(super) struct DisplacedDeliveries {
-    by_session: BTreeMap<SessionKey, BTreeMap<PacketId, DeliveryKey>>,
-}
-
-impl DisplacedDeliveries {
-    pub(super) fn clear(&mut self, session: &SessionKey) {
-        self.by_session.remove(session);
-    }
-
-    pub(super) fn clear_broker(&mut self, broker: &Endpoint) {
-        self.by_session.retain(|session, _| session.broker != *broker);
-    }
-}
 
 impl Ledger {
     /// Records a PUBACK, PUBREC, PUBREL or PUBCOMP that arrived. An end is `None` if it is a
@@ -172,7 +153,7 @@ impl Ledger {
         ends_handshake: bool,
     ) {
         // Of two handshakes with one packet id, the older one ends first.
-        let outgoing = match self.displaced.by_session.get_mut(&*end.session) {
+        let outgoing = match self.rumqttd.displaced.get_mut(&*end.session) {
             Some(displaced) if ends_handshake && displaced.contains_key(&id) => displaced,
             _ => &mut self.session(&end.session).outgoing,
         };
@@ -210,11 +191,7 @@ impl Ledger {
         let awaits_pubcomp = last.connection.number == sent.connection;
         self.session(to).outgoing.remove(&id);
         if awaits_pubcomp {
-            self.displaced
-                .by_session
-                .entry(to.clone())
-                .or_default()
-                .insert(id, (message_key, index));
+            self.rumqttd.displaced.entry(to.clone()).or_default().insert(id, (message_key, index));
         }
     }
 

@@ -77,7 +77,6 @@ use self::bridges::Bridges;
 use self::broker_events::assigned_ids::AssignedIds;
 use self::brokers::Brokers;
 use self::doubts::Doubts;
-use self::handshakes::DisplacedDeliveries;
 use self::journey_log::{RecordedJourneys, Recorder};
 use self::journeys::Journeys;
 use self::message::Messages;
@@ -122,7 +121,6 @@ pub struct Ledger {
     unread: UnreadPackets,
     /// The messages that a broker may or may not still have.
     doubts: Doubts,
-    displaced: DisplacedDeliveries,
     resends: resends::Resends,
     rumqttd: RumqttdLog,
     refusals: Refusals,

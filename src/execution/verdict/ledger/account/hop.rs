@@ -120,6 +120,9 @@ impl<'a> Hop<'a> {
             match self.delivery {
                 None => Reason::Miss(Miss::NoSubscription),
                 Some(delivery) if hop.is_overdue() => Reason::Miss(hop.why_lost(delivery)),
+                Some(delivery) if self.ledger.is_beyond_queue_limit(self.message, delivery) => {
+                    Reason::Doubt(Doubt::FullQueue)
+                }
                 Some(_) if member.is_online() => Reason::Wait(Wait::InFlight),
                 Some(delivery) if delivery.qos > QoS::AtMostOnce => Reason::Wait(Wait::Queued),
                 Some(_) => Reason::Miss(Miss::Qos0Offline),

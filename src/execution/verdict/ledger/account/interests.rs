@@ -267,6 +267,7 @@ impl Ledger {
                 let mut subscriptions = ended.subscriptions.values();
                 !ended.persistent && subscriptions.all(|it| it.options.qos == QoS::AtMostOnce)
             });
+        self.doubt_unacknowledged(session);
         if !filters.is_empty() {
             let oldest = self.remove_interests(id, &filters);
             let gap = Gap {

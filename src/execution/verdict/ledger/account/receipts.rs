@@ -9,11 +9,12 @@ use std::time::Duration;
 use twinboard_configuration::system::{Action, NodeName};
 use twinboard_messaging::mqtt::{Packet, PacketId, QoS};
 
+use super::items::Item;
 use crate::trace::{Entry, Event, PacketEvent};
-use crate::verdict::account::{Reason, SubscriberId};
+use crate::verdict::account::{Doubt, HopCause, Reason, SubscriberId, Via};
 use crate::verdict::journey::JourneyKey;
 use crate::verdict::ledger::session::DeliveryKey;
-use crate::verdict::ledger::{Delivery, Ledger};
+use crate::verdict::ledger::{Delivery, Ledger, SessionKey};
 
 /// A frozen program is taken to have read the packets beyond this number.
 const MAX_UNREAD: usize = 20_000;
@@ -196,6 +197,25 @@ impl Ledger {
         item.has_arrived = true;
         item.has_arrived_live |= is_live;
         self.book.items.replace(key, item, &mut self.book.subscribers);
+    }
+
+    /// A session ends. Its client may not have read what it was sent for its groups and has not
+    /// acknowledged, so it stays unknown how often these groups get those messages.
+    pub(super) fn doubt_unacknowledged(&mut self, member: &SessionKey) {
+        let reason = Reason::Doubt(Doubt::MemberLeft);
+        let cause = HopCause { reason, broker: member.broker.clone(), via: Via::Subscriber };
+        let sent = self.find_session(member).map(|session| &session.outgoing).into_iter();
+        let sent = sent.chain(self.rumqttd.displaced.get(member)).flat_map(BTreeMap::values);
+        let items = sent.filter_map(|(message, index)| {
+            let delivery = &self.messages.get(*message)?.deliveries[*index];
+            let key = self.book.items.key_of(*self.journeys.log().of_message.get(message.0)?);
+            let item = self.book.items.get(key)?.item(self.group_of(delivery)?, &delivery.topic)?;
+            let cause = Some(Arc::new(cause.clone()));
+            Some((key, Item { cause, has_arrived_live: false, extra_copies: 0, ..item.clone() }))
+        });
+        for (key, item) in items.collect::<Vec<_>>() {
+            self.book.items.replace(key, item, &mut self.book.subscribers);
+        }
     }
 
     fn with_its_groups(&self, client: SubscriberId) -> impl Iterator<Item = SubscriberId> {

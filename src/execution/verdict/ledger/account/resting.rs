@@ -140,7 +140,7 @@ impl Ledger {
                 if !rests {
                     return None;
                 }
-                deliveries += 1;
+                deliveries += usize::from(!self.is_beyond_queue_limit(message, delivery));
             }
             Some((message.key, deliveries))
         });

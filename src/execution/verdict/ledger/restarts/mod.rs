@@ -128,7 +128,6 @@ impl Ledger {
         let has_no_disk = self.has_quirk(&broker, Quirk::NoDisk);
         if has_no_disk {
             self.rumqttd.state_lost(&broker);
-            self.displaced.clear_broker(&broker);
             self.clients.forget_retained(&broker);
             self.causes.add(Cause::NoDisk, &SessionKey::of_whole_broker(&broker), || {
                 format!(

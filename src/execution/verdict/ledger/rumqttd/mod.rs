@@ -20,7 +20,7 @@ use twinboard_configuration::conf::rumqttd::{
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Publish;
-use twinboard_messaging::mqtt::{Packet, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::{Packet, PacketId, QoS, Reason, Topic};
 
 use self::backlog::{Backlogs, LogKey};
 use self::keep_alive::KeepAliveTimer;
@@ -43,20 +43,25 @@ pub(super) struct RumqttdLog {
     /// The keep-alive timers of the connected clients that have a will.
     timers: BTreeMap<SessionKey, KeepAliveTimer>,
     retained: BTreeSet<(Endpoint, Topic)>,
+    /// The deliveries that lack only their PUBCOMP, and whose packet id another message has now.
+    pub displaced: BTreeMap<SessionKey, BTreeMap<PacketId, DeliveryKey>>,
 }
 
 impl RumqttdLog {
     pub(super) fn connection_ended(&mut self, session: &SessionKey) {
         self.timers.remove(session);
+        self.displaced.remove(session);
     }
 
     pub(super) fn session_ended(&mut self, session: &SessionKey) {
         self.backlogs.remove(session);
+        self.displaced.remove(session);
     }
 
     pub(super) fn state_lost(&mut self, broker: &Endpoint) {
         self.backlogs.retain(|session, _| session.broker != *broker);
         self.timers.retain(|session, _| session.broker != *broker);
+        self.displaced.retain(|session, _| session.broker != *broker);
         self.retained.retain(|(holder, _)| holder != broker);
     }
 }
@@ -172,8 +177,9 @@ impl Ledger {
         let logs = self.rumqttd.backlogs.entry(receiver.clone()).or_default();
         let backlog = logs.entry(log_of(session, delivery)).or_default();
         backlog.push((key, index), size_in_log(&message.topic, &message.payload));
-        let mut dropped = Vec::new();
-        while let Some((oldest, index)) = backlog.take_excess(limit) {
+        let dropped: Vec<_> = std::iter::from_fn(|| backlog.take_excess(limit)).collect();
+        session.drops_messages |= has_journal && !dropped.is_empty();
+        for (oldest, index) in dropped {
             let SessionKey { broker, client } = &receiver;
             self.causes.add(Cause::Rumqttd(RumqttdLimit::Backlog), &receiver, || {
                 format!(
@@ -181,21 +187,15 @@ impl Ledger {
                      rumqttd queues only about 2 MiB for each filter"
                 )
             });
-            session.drops_messages |= has_journal;
-            let mut state = HopState::BeyondQueueLimit;
+            let Some(message) = self.messages.get_mut(oldest) else { continue };
+            let progress = &mut message.deliveries[index].progress;
             // It stays pending, so that it is still recognized if it does come.
-            if is_certain
-                && let Some(delivery) =
-                    self.messages.get_mut(oldest).map(|it| &mut it.deliveries[index])
-                && delivery.progress == DeliveryProgress::NotSent
-            {
-                delivery.progress = DeliveryProgress::Refused(DropReason::QueueFull);
-                state = HopState::Dropped(DropReason::QueueFull);
+            if is_certain && *progress == DeliveryProgress::NotSent {
+                *progress = DeliveryProgress::Refused(DropReason::QueueFull);
+                self.journeys.note_hop(oldest, client, HopState::Dropped(DropReason::QueueFull));
+            } else {
+                self.journeys.note_hop(oldest, client, HopState::BeyondQueueLimit);
             }
-            self.journeys.note_hop(oldest, client, state);
-            dropped.push(oldest);
-        }
-        for oldest in dropped {
             self.wake_items_of(oldest);
         }
     }

@@ -22,8 +22,10 @@ pub(super) fn add_causes(
     };
     if let Packet::Unsubscribe(request) = packet {
         let known = request.filters.iter().filter(|it| session.subscriptions.contains_key(it));
-        let (ignored, ended): (Vec<_>, Vec<_>) =
-            known.partition(|it| is_subscribed_before(session, it, connection.connect_entry));
+        let (ignored, ended): (Vec<_>, Vec<_>) = known.partition(|filter| {
+            let last = session.history.iter().rfind(|period| period.filter == **filter);
+            last.is_some_and(|period| period.renewed < connection.connect_entry)
+        });
         let mut kept = session.subscriptions.keys().filter(|filter| !ended.contains(filter));
         if let Some(filter) = ignored.first() {
             let what = format!(
@@ -71,12 +73,6 @@ pub(super) fn add_causes(
         );
         add(RumqttdLimit::FirstQos, what);
     }
-}
-
-/// Whether the last SUBSCRIBE of a session for this filter came before that entry.
-fn is_subscribed_before(session: &Session, filter: &Filter, entry: u64) -> bool {
-    let last = session.history.iter().rfind(|period| period.filter == *filter);
-    last.is_some_and(|period| period.renewed < entry)
 }
 
 /// A filter of the request to which the session first subscribed with another QoS, and without the

@@ -7,7 +7,7 @@ use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
 use twinboard_messaging::mqtt::{Filter, Message, Packet, QoS, Topic};
 
 use crate::verdict::BreachKind;
-use crate::verdict::account::Outcome;
+use crate::verdict::account::{Doubt, Outcome, Reason};
 use crate::verdict::causes::{Cause, RumqttdLimit};
 use crate::verdict::tests::{ConnectionNumber, TestTrace, id, message, qos2_publish};
 
@@ -104,4 +104,51 @@ fn a_duplicate_of_qos_1_is_counted_although_it_is_delivered_with_qos_2() {
     }
     assert_eq!(trace.ledger.account().count(Outcome::Duplicated), 1);
     assert!(!trace.breach_kinds().contains(&BreachKind::Doubled), "QoS 1 allows it");
+}
+
+#[test]
+fn a_message_that_the_ledger_has_had_to_forget_is_not_said_to_be_from_before_the_trace() {
+    let (mut trace, subscriber, publisher) = rumqttd_trace().with_clients();
+    let payload = |number: usize| format!("{number}{}", "x".repeat(1_000_000));
+    for number in 0..140 {
+        trace.publish(publisher, 1, &payload(number));
+    }
+    assert!(trace.ledger.account().has_reason(Reason::Doubt(Doubt::Forgotten)));
+    assert_eq!(trace.ledger.diagnoses()[0].cause, Cause::Rumqttd(RumqttdLimit::Backlog));
+    trace.deliver(subscriber, 1, &payload(0));
+    let notes = trace.verdict_so_far().notes.concat();
+    assert!(notes.contains("not found among") && !notes.contains("before this trace"), "{notes}");
+}
+
+#[test]
+fn what_a_stalled_group_has_lost_from_its_full_queue_is_not_called_on_its_way() {
+    let mut trace = rumqttd_trace();
+    let member = trace.clean_subscriber("member", "$share/g/t");
+    let publisher = trace.clean_client("publisher");
+    let payload = |number: usize| format!("{number}{}", "x".repeat(20_000));
+    trace.publish(publisher, 1, &payload(0));
+    trace.broker_sends(member, &qos2_publish(1, &payload(0)));
+    for number in 1..=200 {
+        trace.publish(publisher, 1, &payload(number));
+    }
+    let account = trace.ledger.account();
+    assert_eq!([Outcome::OnItsWay, Outcome::Unknown].map(|it| account.count(it)), [1 + 127, 73]);
+}
+
+#[test]
+fn a_member_that_leaves_before_its_pubcomp_leaves_a_doubt_even_if_the_packet_id_is_reused() {
+    let mut trace = rumqttd_trace();
+    let member = trace.clean_subscriber("member", "$share/g/t");
+    let publisher = trace.clean_client("publisher");
+    for payload in ["a", "b", "c"] {
+        trace.publish(publisher, 1, payload);
+    }
+    trace.deliver(member, 1, "a");
+    trace.broker_sends(member, &qos2_publish(2, "b"));
+    trace.client_sends(member, &Packet::PubRec(id(2).into()));
+    trace.broker_sends(member, &Packet::PubRel(id(2).into()));
+    trace.broker_sends(member, &qos2_publish(2, "c"));
+    trace.cut(member);
+    let account = trace.ledger.account();
+    assert_eq!([account.subscribers[0].once, account.count(Outcome::Unknown)], [1, 2]);
 }
