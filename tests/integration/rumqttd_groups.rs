@@ -1,6 +1,7 @@
 //! Shared subscriptions and UNSUBSCRIBE on rumqttd. The clients count for themselves: with the
 //! journal they get what MQTT promises, and without it the verdict names what they have not got.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinboard::mqtt::packet::{Notice, Unsubscribe};
@@ -10,6 +11,7 @@ use twinboard::world::Snapshot;
 use twinboard_execution::verdict::account::Outcome;
 
 use crate::common::client::{Client, ClientEvent};
+use crate::common::ledger::{Random, seeded_rounds};
 use crate::common::world::World;
 use crate::rumqttd::{act, subscriber, topics_until_end};
 use crate::rumqttd_limits::{address, publish_many, run_hub_with, wait_for_cause};
@@ -223,4 +225,144 @@ fn without_the_journal_what_a_group_gets_twice_is_counted_and_has_its_cause() {
         assert_eq!(world.snapshot().lab.account.count(Outcome::Duplicated), 1);
         assert_eq!(world.snapshot().verdict.counts.unexplained, 0);
     });
+}
+
+/// The members of one group, and how often they have got each topic.
+#[derive(Default)]
+struct Group {
+    members: Vec<Client>,
+    got: BTreeMap<String, u64>,
+    left: u64,
+}
+
+impl Group {
+    fn join(&mut self, world: &World, qos: QoS) {
+        let id = format!("member{}", self.members.len() as u64 + self.left);
+        let mut new = member(world, &id, &["$share/g/a/#"], qos);
+        for publish in new.ping().expect("an answer") {
+            *self.got.entry(publish.topic.to_string()).or_default() += 1;
+        }
+        self.members.push(new);
+    }
+
+    /// Lets each member read what it has been sent. Returns whether there was a message.
+    fn read(&mut self) -> bool {
+        let mut has_read = false;
+        for member in &mut self.members {
+            for publish in (0..2).flat_map(|_| member.ping().expect("an answer")) {
+                *self.got.entry(publish.topic.to_string()).or_default() += 1;
+                has_read = true;
+            }
+        }
+        has_read
+    }
+
+    /// The newest member takes up to `count` messages, and leaves without acknowledging any.
+    fn leave_after(&mut self, count: usize) {
+        let mut member = self.members.pop().expect("a member");
+        let mut topics = Vec::new();
+        member.send(&Packet::PingReq).expect("sent");
+        loop {
+            match member.read(Duration::from_mins(1)).expect("connected").expect("a packet") {
+                Packet::Publish(publish) => topics.push(publish.topic.to_string()),
+                Packet::PingResp => break,
+                _ => {}
+            }
+        }
+        for topic in topics.into_iter().take(count) {
+            *self.got.entry(topic).or_default() += 1;
+        }
+        leave(member);
+        self.left += 1;
+    }
+
+    /// The account must count each message, and must say nothing that the members contradict.
+    fn check_account(&mut self, world: &mut World, sent: &[String]) {
+        // A group's message counts as missed only after its members have been idle for a while.
+        let is_settled = (0..3_000).any(|_| {
+            self.read();
+            world.execute_ok(Command::Judge);
+            !self.read() && world.snapshot().lab.account.count(Outcome::OnItsWay) == 0
+        });
+        let account = &world.snapshot().lab.account;
+        assert!(is_settled, "{account:#?}");
+        let mut truth = [0; 3];
+        for topic in sent {
+            let times = self.got.get(topic).map_or(0, |times| *times.min(&2));
+            truth[usize::try_from(times).expect("it is small")] += 1;
+        }
+        let once = account.subscribers.iter().map(|subscriber| subscriber.once).sum();
+        let said = [account.count(Outcome::Missed), once, account.count(Outcome::Duplicated)];
+        let in_doubt = account.count(Outcome::Unknown);
+        let case = format!("never, once, twice: {truth:?}, but {account:#?}");
+        assert!(said.iter().zip(truth).all(|(said, truth)| *said <= truth), "{case}");
+        assert_eq!(said.iter().sum::<u64>() + in_doubt, sent.len() as u64, "{case}");
+        assert!(self.left > 0 || in_doubt == 0, "{case}");
+    }
+}
+
+#[test]
+fn what_a_leaving_member_has_not_acknowledged_is_in_doubt() {
+    for conf in [JOURNAL, ""] {
+        for qos in [QoS::AtLeastOnce, QoS::ExactlyOnce] {
+            run_hub_with(conf, |world| {
+                let mut group = Group::default();
+                group.join(world, qos);
+                group.join(world, qos);
+                let mut writer = subscriber(world, "hub", "writer");
+                let mut sent = Vec::new();
+                for number in 0..10 {
+                    sent.extend(publish_many(
+                        &mut writer,
+                        &format!("a/{number}"),
+                        1,
+                        "1",
+                        qos,
+                        false,
+                    ));
+                }
+                group.leave_after(1);
+                group.check_account(world, &sent);
+                let in_doubt = world.snapshot().lab.account.count(Outcome::Unknown);
+                assert!((1..sent.len() as u64).contains(&in_doubt), "{conf}, {qos:?}: {in_doubt}");
+            });
+        }
+    }
+}
+
+/// The first member stays, so the group should get each message.
+fn play_group(world: &mut World, random: &mut Random) {
+    let qos = random.pick(&[QoS::AtLeastOnce, QoS::ExactlyOnce]);
+    let mut group = Group::default();
+    group.join(world, qos);
+    let mut writer = subscriber(world, "hub", "writer");
+    let mut sent = Vec::new();
+    for step in 0..16 {
+        match random.below(7) {
+            0 => drop(group.read()),
+            1 | 2 if group.members.len() > 1 => group.leave_after(random.pick(&[0, 1, 3])),
+            1..=3 => group.join(world, qos),
+            _ => {
+                let count = random.pick(&[1, 4, 12]);
+                sent.extend(publish_many(
+                    &mut writer,
+                    &format!("a/{step}"),
+                    count,
+                    "1",
+                    qos,
+                    false,
+                ));
+            }
+        }
+    }
+    group.check_account(world, &sent);
+}
+
+#[test]
+fn the_account_of_a_group_agrees_with_its_members_after_random_steps() {
+    for conf in [JOURNAL, ""] {
+        for mut random in seeded_rounds(4) {
+            run_hub_with(conf, |world| play_group(world, &mut random));
+        }
+    }
 }

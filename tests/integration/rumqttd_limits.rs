@@ -37,7 +37,7 @@ pub fn connect_packet(id: &str, keep_alive_s: u8, will_topic: Option<&str>) -> V
     [vec![0x10, length(&body)], body].concat()
 }
 
-fn has_note(snapshot: &Snapshot, words: &[&str]) -> bool {
+pub fn has_note(snapshot: &Snapshot, words: &[&str]) -> bool {
     snapshot.verdict.notes.iter().any(|note| words.iter().all(|word| note.contains(word)))
 }
 
@@ -64,7 +64,7 @@ fn run_hub(test: impl Fn(&mut World)) {
     run_hub_with("persistence true", test);
 }
 
-pub fn run_hub_with(conf: &str, test: impl Fn(&mut World)) {
+pub fn run_hub_with(conf: &str, test: impl FnOnce(&mut World)) {
     let data = tempfile::tempdir().expect("a folder");
     let mut world =
         World::of(live::start(hub("rumqttd", conf, "").expect("a system"), data.path()));
@@ -235,8 +235,11 @@ fn what_a_full_queue_has_dropped_is_not_called_queued() {
                     if connection.client == Some(ClientId::new("sleeper")))
             })
         });
-        publish_many(&mut writer, "sleeper", 200, &"x".repeat(20_000), QoS::AtLeastOnce, false);
-        world.execute_ok(Command::Judge);
+        // The first messages are judged before they are dropped.
+        for (prefix, count) in [("sleeper/first", 50), ("sleeper", 150)] {
+            publish_many(&mut writer, prefix, count, &"x".repeat(20_000), QoS::AtLeastOnce, false);
+            world.execute_ok(Command::Judge);
+        }
         let account = &world.snapshot().lab.account;
         let [queued, missed] = [Outcome::OnItsWay, Outcome::Missed].map(|it| account.count(it));
         let waiting = world.snapshot().verdict.counts.waiting;
@@ -247,13 +250,14 @@ fn what_a_full_queue_has_dropped_is_not_called_queued() {
                 continue;
             };
             got += 1;
-            if publish.topic.as_str() == "sleeper/199" {
+            if publish.topic.as_str() == "sleeper/149" {
                 break;
             }
         }
         assert!(queued <= got && got < 200, "{queued} were called queued, and {got} came");
+        assert_eq!(waiting, queued);
         if broker(world.snapshot(), "hub").persistent {
-            assert_eq!([queued, waiting, missed], [got, got, 200 - got]);
+            assert_eq!([queued, missed], [got, 200 - got]);
         }
     });
 }

@@ -1,17 +1,21 @@
 //! A relay goes on after a new start of Twinboard as after a cut. Clients at both brokers count
 //! what crosses it.
 
+use std::collections::BTreeMap;
+
 use twinboard::cable::CableCommand;
+use twinboard::conf::Folder;
 use twinboard::mqtt::QoS;
-use twinboard::system::{CableName, Command, HostName};
+use twinboard::system::{Action, CableName, Command, HostName, System};
 use twinboard::world::snapshot::BridgeState;
 use twinboard_execution::verdict::account::Outcome;
 
 use crate::common::client::Client;
+use crate::common::ledger::{Random, seeded_rounds};
 use crate::common::live;
 use crate::common::world::{BRIDGE, World, bridge};
-use crate::rumqttd::{PAIRS, at_rest, subscriber, topics_until_end, with_lines};
-use crate::rumqttd_limits::{address, publish_many};
+use crate::rumqttd::{PAIRS, act, at_rest, subscriber, topics_until_end, with_lines};
+use crate::rumqttd_limits::{address, has_note, publish_many, wait_for_cause};
 
 const RULES: &str = "topic n/# both 2\n";
 const DIRECTIONS: [[&str; 2]; 2] = [["board1", "board2"], ["board2", "board1"]];
@@ -53,6 +57,22 @@ fn retained(world: &World, board: &str, topic: &str) -> String {
     }
 }
 
+fn cut(world: &mut World) {
+    at_rest(world, Command::Cable { cable: CableName::new(BRIDGE), command: CableCommand::cut() });
+    world.wait_until("it is down", |snapshot| {
+        !matches!(bridge(snapshot).state, BridgeState::Connected { .. })
+    });
+}
+
+fn assert_healthy(world: &mut World, case: &str) {
+    world.execute_ok(Command::Judge);
+    let snapshot = world.snapshot();
+    let is_healthy = snapshot.verdict.is_kept() && !has_note(snapshot, &["subscribe anew"]);
+    assert!(is_healthy, "{case}: {:#?}", snapshot.verdict);
+    let warnings = snapshot.lab.account.exceptions(&Outcome::WARNINGS);
+    assert!(warnings.is_empty(), "{case}: {warnings:#?}");
+}
+
 /// A retained value is replaced at `from` while the bridge is cut, before a backlog that fills a
 /// window. The second start has the rules `later`.
 fn check_second_start(engines: &[&str], [from, to]: [&str; 2], later: &str) {
@@ -66,11 +86,7 @@ fn check_second_start(engines: &[&str], [from, to]: [&str; 2], later: &str) {
     publish_many(&mut writer, "n/lamp", 1, "on", QoS::ExactlyOnce, true);
     publish_many(&mut writer, "m", 1, "end", QoS::ExactlyOnce, true);
     assert_eq!(count(&world, [from, to]), [2, 2], "{case}");
-    let cut = Command::Cable { cable: CableName::new(BRIDGE), command: CableCommand::cut() };
-    at_rest(&mut world, cut);
-    world.wait_until("it is down", |snapshot| {
-        !matches!(bridge(snapshot).state, BridgeState::Connected { .. })
-    });
+    cut(&mut world);
     let mut writer = subscriber(&world, from, "writer");
     publish_many(&mut writer, "n/valve", 1, "new", QoS::ExactlyOnce, true);
     for _ in 0..11 {
@@ -85,11 +101,7 @@ fn check_second_start(engines: &[&str], [from, to]: [&str; 2], later: &str) {
     if later != RULES {
         topics_until_end(&mut subscriber(&world, from, "m/#"));
     }
-    world.execute_ok(Command::Judge);
-    let snapshot = world.snapshot();
-    assert!(snapshot.verdict.is_kept(), "{case}: {:#?}", snapshot.verdict);
-    let warnings = snapshot.lab.account.exceptions(&Outcome::WARNINGS);
-    assert!(warnings.is_empty(), "{case}: {warnings:#?}");
+    assert_healthy(&mut world, &case);
     world.end();
 }
 
@@ -138,6 +150,154 @@ fn a_second_start_brings_the_retained_messages_to_a_broker_that_has_lost_them() 
             std::fs::remove_dir_all(folder).expect("the board has a state");
             let world = World::start(system, data.path());
             topics_until_end(&mut subscriber(&world, to, "n/#"));
+            world.end();
+        }
+    }
+}
+
+/// Publishes retained values and other messages at one board, and returns their number.
+fn publish_some(
+    world: &World,
+    board: &str,
+    random: &mut Random,
+    values: &mut BTreeMap<String, String>,
+) -> usize {
+    let mut writer = subscriber(world, board, "writer");
+    let topics = random.pick(&[1, 2, 3]);
+    let value = random.below(u64::MAX).to_string();
+    for topic in publish_many(&mut writer, "n/valve", topics, &value, QoS::ExactlyOnce, true) {
+        values.insert(topic, value.clone());
+    }
+    let others = random.pick(&[0, 1, 10]);
+    publish_many(&mut writer, "n/other", others, "1", QoS::ExactlyOnce, false);
+    topics + others
+}
+
+/// Each start may have a further rule, and may end with messages behind a cut bridge.
+fn play_starts(engines: &[&str], random: &mut Random) {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut rules = RULES.to_owned();
+    let mut values: BTreeMap<String, String> = BTreeMap::new();
+    let mut queued = 0;
+    for start in 0..4 {
+        if random.below(3) == 0 {
+            rules = format!("{rules}topic m{start}/# {} 1\n", random.pick(&["in", "out", "both"]));
+        }
+        let case = format!("{engines:?}, start {start}, {rules}");
+        let system = with_lines(engines, &rules).expect("a system");
+        let mut world = World::of(live::start(system, data.path()));
+        world.wait_until_connected();
+        let boards = DIRECTIONS[0];
+        assert_eq!(count(&world, boards), [queued; 2], "{case}");
+        for (topic, value) in &values {
+            assert_eq!(
+                boards.map(|board| retained(&world, board, topic)),
+                [value; 2].map(String::clone),
+                "{case}"
+            );
+        }
+        let sent = publish_some(&world, random.pick(&boards), random, &mut values);
+        assert_eq!(count(&world, boards), [sent; 2], "{case}");
+        assert_healthy(&mut world, &case);
+        queued = 0;
+        if random.below(3) > 0 {
+            cut(&mut world);
+            queued = publish_some(&world, random.pick(&boards), random, &mut values);
+        }
+        world.end();
+    }
+}
+
+#[test]
+fn each_message_crosses_once_through_random_starts() {
+    for (mut random, engines) in seeded_rounds(3).zip(PAIRS.iter().cycle()) {
+        play_starts(engines, &mut random);
+    }
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn each_message_crosses_once_through_random_starts_with_mosquitto() {
+    let pairs = [["rumqttd", "board1=mosquitto"], ["rumqttd", "board2=mosquitto"]];
+    for (mut random, engines) in seeded_rounds(2).zip(pairs.iter().cycle()) {
+        play_starts(engines, &mut random);
+    }
+}
+
+#[test]
+fn a_relay_that_must_subscribe_anew_says_that_old_retained_messages_may_win() {
+    for (engines, later, has_file) in [
+        (PAIRS[1], RULES, false),
+        (PAIRS[2], RULES, false),
+        (PAIRS[2], "topic n/# both 1\n", true),
+        (PAIRS[0], "topic n/# both 2\nlocal_clientid other\n", true),
+    ] {
+        let data = tempfile::tempdir().expect("a folder");
+        World::start(with_lines(engines, RULES).expect("a system"), data.path()).end();
+        if !has_file {
+            let file = data.path().join("dual-board/state/board2/relays.json");
+            std::fs::remove_file(file).expect("the relay has written it");
+        }
+        let system = with_lines(engines, later).expect("a system");
+        let mut world = World::of(live::start(system, data.path()));
+        wait_for_cause(&mut world, &["n/#", "subscribe anew"]);
+        world.end();
+    }
+}
+
+/// The dual board with mosquitto on one board, where it saves only when it is stopped.
+fn with_rare_saves(board: &str, rules: &str) -> System {
+    let mut folder = Folder::builtin("dual-board").expect("built in");
+    folder.files.get_mut("board2.conf").expect("a config file").push_str(rules);
+    let conf = folder.files.get_mut(&format!("{board}.conf")).expect("a config file");
+    *conf = conf.replace("\nautosave_", "\n# autosave_");
+    let engines =
+        ["rumqttd", &format!("{board}=mosquitto")].map(|it| it.parse().expect("an engine"));
+    System::new("dual-board", folder.open_with("host", &engines).expect("valid files"))
+        .expect("a system")
+}
+
+#[test]
+#[ignore = "needs mosquitto"]
+fn the_relay_renews_only_the_subscriptions_that_a_killed_mosquitto_has_not_saved() {
+    for [from, to] in DIRECTIONS {
+        for is_new_start in [true, false] {
+            let data = tempfile::tempdir().expect("a folder");
+            let world = World::start(with_rare_saves(from, RULES), data.path());
+            count(&world, [from, to]);
+            publish_many(
+                &mut subscriber(&world, from, "writer"),
+                "n",
+                1,
+                "1",
+                QoS::ExactlyOnce,
+                true,
+            );
+            assert_eq!(count(&world, [from, to]), [1, 1]);
+            world.end();
+
+            let system = with_rare_saves(from, &format!("{RULES}topic m/# both 2\n"));
+            let mut world = World::start(system.clone(), data.path());
+            count(&world, [from, to]);
+            act(&mut world, from, Action::Kill);
+            if is_new_start {
+                world.end();
+                world = World::of(live::start(system, data.path()));
+            } else {
+                act(&mut world, from, Action::Start);
+            }
+            world.wait_until_connected();
+            assert_eq!(count(&world, [from, to]), [0, 0], "{from}, {is_new_start}");
+            let mut reader = subscriber(&world, to, "m/#");
+            publish_many(
+                &mut subscriber(&world, from, "writer"),
+                "m",
+                1,
+                "end",
+                QoS::ExactlyOnce,
+                false,
+            );
+            topics_until_end(&mut reader);
             world.end();
         }
     }

@@ -181,6 +181,10 @@ impl Random {
         self.0.next_u64() % limit
     }
 
+    pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[usize::try_from(self.below(choices.len() as u64)).expect("it is an index")]
+    }
+
     /// MQTT 3.1.1 or 5.
     pub fn level(&mut self) -> ProtocolLevel {
         if self.below(2) == 0 { ProtocolLevel::V311 } else { ProtocolLevel::V5 }
@@ -195,6 +199,16 @@ pub fn rounds_and_random(rounds: u64) -> (u64, Random) {
     let rounds = number("TWINBOARD_CRASH_ROUNDS").unwrap_or(rounds);
     println!("TWINBOARD_SEED={seed} TWINBOARD_CRASH_ROUNDS={rounds}");
     (rounds, Random(random::Random(seed)))
+}
+
+/// The random numbers of each round, which are the same in each run. `TWINBOARD_CRASH_ROUNDS` sets
+/// the number of rounds.
+pub fn seeded_rounds(rounds: u64) -> impl Iterator<Item = Random> {
+    let chosen = std::env::var("TWINBOARD_CRASH_ROUNDS").ok().and_then(|text| text.parse().ok());
+    (0..chosen.unwrap_or(rounds)).map(|seed| {
+        println!("the round with the seed {seed}");
+        Random(random::Random(seed))
+    })
 }
 
 /// Waits for a random number of messages and then up to 4 ms, so that each round differs.
