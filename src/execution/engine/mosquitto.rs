@@ -149,7 +149,7 @@ impl SavedState {
     }
 
     /// A subscription is saved as the lengths of the client id and the filter, the QoS, three more
-    /// bytes, and the two texts. [mosquitto 2.0, `PF_sub` in `src/persist.h`]
+    /// bytes, and the two texts, as in the files of mosquitto 2.0.11. Another format has no match.
     pub(crate) fn has_subscription(&self, client: &ClientId, filter: &Filter, qos: QoS) -> bool {
         let texts = [client.as_str(), filter.as_str()];
         let lengths = texts.map(|text| u16::try_from(text.len()).unwrap_or(0).to_be_bytes());
