@@ -36,8 +36,10 @@ impl Run {
         self.stopped_bridges.follow_edit(self.world.system(), &system);
         self.folder = folder.clone();
         let command = Command::ChangeSystem(system, Arc::new(folder));
+        self.world.execute(command.clone());
+        // What a broker has read while it stopped still had the old rules.
+        self.truth.look(&mut self.world);
         self.truth.note_command(&command);
-        self.world.execute(command);
     }
 }
 

@@ -402,13 +402,16 @@ impl Truth {
                     if publish.retain {
                         self.retained.insert(content.clone());
                     }
+                    // A repeat belongs to the rules under which the broker has first read the message.
+                    let first = self.publications_of(&content).map(|it| it.edits).min();
+                    let edits = first.filter(|_| publish.dup).unwrap_or(self.before_edits.len());
                     self.publications.insert(Publication {
                         node: to.expect("a client publishes to a broker or a balancer"),
                         topic: publish.topic.clone(),
                         payload: content.clone(),
                         qos: publish.qos,
                         user: self.users.get(&connection).cloned(),
-                        edits: self.before_edits.len(),
+                        edits,
                     });
                     None
                 } else if is_from_dialer {
