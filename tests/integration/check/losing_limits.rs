@@ -44,3 +44,17 @@ fn mqtt_5_does_not_excuse_a_rule_above_max_qos() {
         assert_says(&said, advice.as_slice(), &[]);
     }
 }
+
+/// Mosquitto acknowledges a message that it drops from a full queue. Twinboard's broker refuses it.
+#[test]
+fn only_mosquitto_is_said_to_lose_what_it_has_acknowledged_at_a_full_queue() {
+    let hub = "listener 1883\nallow_anonymous true\nmax_queued_messages 5\n";
+    let edge = "listener 1884\nallow_anonymous true\nconnection up\naddress localhost:1883\ntopic t in 1\n";
+    let scenario = "title = 'Two'\n[[board]]\nname = 'hub'\nconf = 'hub.conf'\n\
+                    [[board]]\nname = 'edge'\nconf = 'edge.conf'\n";
+    let files = [("hub.conf", hub), ("edge.conf", edge), ("scenario.toml", scenario)];
+    let [lost, refused] =
+        ["45 of them are lost although they were acknowledged", "refused or lost"];
+    assert_says(&answer(&files[..2], &["check", "--losses"]), &[lost], &[refused]);
+    assert_says(&answer(&files, &["check", "--losses"]), &[refused], &[lost]);
+}

@@ -29,6 +29,8 @@ pub(in crate::lint::checks) static CHECK: Check = Check {
 
 fn find(system: &System, found: &mut Findings) {
     let links: Vec<_> = system.links().collect();
+    let are_all_mosquittos =
+        system.nodes.iter().all(|node| node.conf.settings.limits.like_mosquitto);
     for link in &links {
         for way in system.ways(link).into_iter().filter(|way| way.qos > QoS::AtMostOnce) {
             let Some(cause @ LossCause::Dropped(reason)) = way.outcome.cause else { continue };
@@ -37,10 +39,15 @@ fn find(system: &System, found: &mut Findings) {
             } else {
                 ""
             };
+            // Twinboard's own broker refuses a message for a full queue, so its publisher may send it again.
+            let fate = if reason == DropReason::InFlight || are_all_mosquittos {
+                format!("{} of them are lost although they were acknowledged", way.outcome.lost)
+            } else {
+                "some of them are refused or lost".to_owned()
+            };
             let what = format!(
-                "if {QUEUED} messages are queued for bridge {} while it is disconnected, {} of them are lost \
-                 although they were acknowledged{unless}: {reason}",
-                link.settings.name, way.outcome.lost
+                "if {QUEUED} messages are queued for bridge {} while it is disconnected, {fate}{unless}: {reason}",
+                link.settings.name
             );
             let fix = if reason == DropReason::InFlight {
                 "give the rule QoS 1; `--explain burst` has the lines that keep QoS 2"
