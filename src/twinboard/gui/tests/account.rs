@@ -175,6 +175,13 @@ fn a_client_that_subscribes_again_has_missed_its_gap_unless_it_only_fetches_a_st
     let fetch = "mosquitto_sub -h board2 -t sensors/all -i reader -C 1";
     lab.console(fetch).click("card1_monitor", 1).click("card1_monitor", 2).console(fetch);
     assert_eq!(told(&mut lab), NOTHING);
+
+    // A client that waits in vain for a change has not only fetched the state.
+    let listen = "mosquitto_sub -h board2 -t sensors/all -i phone -q 1 -W 6";
+    lab.console(listen).wait(Duration::from_secs(7));
+    lab.click("card1_monitor", 1).click("card1_monitor", 2).click("card1_monitor", 3);
+    let told = told(lab.console(listen));
+    assert!(matches!(&told[..], [one] if one.ends_with("missed 2 of 3 messages")), "{told:?}");
 }
 
 #[test]

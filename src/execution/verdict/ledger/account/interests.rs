@@ -261,7 +261,7 @@ impl Ledger {
         let Some(id) = subscribers.find(&Identity::Session(session.clone())) else { return };
         let Some(subscriber) = subscribers.get(id) else { return };
         let filters: Vec<_> = subscriber.filters.keys().cloned().collect();
-        let has_gap = !subscriber.inbox.has_only_fetched_a_state();
+        let has_gap = !subscriber.inbox.has_only_fetched_a_state;
         let is_voluntary = subscriber.inbox.has_sent_disconnect
             && self.find_session(session).is_some_and(|ended| {
                 let mut subscriptions = ended.subscriptions.values();

@@ -20,6 +20,8 @@ use crate::verdict::ledger::{Delivery, Ledger, SessionKey};
 const MAX_UNREAD: usize = 20_000;
 /// A client that has only waited for its fence sends DISCONNECT within this time.
 const FENCE_TIME: Duration = Duration::from_secs(2);
+/// A client that stays longer than this after its retained messages listens for new ones.
+const FETCH_TIME: Duration = Duration::from_secs(5);
 
 /// A PUBLISH that has come to a client.
 #[derive(Debug, Clone)]
@@ -38,11 +40,13 @@ pub(super) struct Inbox {
     /// What has come while its program is frozen.
     unread: Vec<Arrival>,
     /// What has happened on its last connection.
-    got_retained: bool,
+    retained_at: Option<Duration>,
     got_live: bool,
     /// When a message of its own without the retain flag last came back to it.
     fence_at: Option<Duration>,
-    has_left_at_fence: bool,
+    /// Whether the client has left soon after its retained messages, before any other came. Or it has
+    /// left at its *fence*: a message to itself, which shows that all retained ones have arrived.
+    pub has_only_fetched_a_state: bool,
     pub has_sent_disconnect: bool,
 }
 
@@ -56,12 +60,6 @@ impl Inbox {
 
     pub(super) fn has_unread(&self) -> bool {
         !self.unread.is_empty()
-    }
-
-    /// Whether the client has read retained messages, and has left before any other came. Or it has
-    /// left at its *fence*: a message to itself, which shows that all retained ones have arrived.
-    pub(super) fn has_only_fetched_a_state(&self) -> bool {
-        self.has_left_at_fence || (self.got_retained && !self.got_live && self.has_sent_disconnect)
     }
 }
 
@@ -118,8 +116,10 @@ impl Ledger {
             Some(Packet::Disconnect(_)) => {
                 let inbox = &mut subscriber.inbox;
                 inbox.has_sent_disconnect = true;
-                inbox.has_left_at_fence =
-                    inbox.fence_at.is_some_and(|at| self.now <= at + FENCE_TIME);
+                let is_within =
+                    |at: Option<Duration>, time| at.is_some_and(|at| self.now <= at + time);
+                inbox.has_only_fetched_a_state = is_within(inbox.fence_at, FENCE_TIME)
+                    || (!inbox.got_live && is_within(inbox.retained_at, FETCH_TIME));
             }
             _ => {}
         }
@@ -134,8 +134,11 @@ impl Ledger {
         {
             inbox.fence_at = Some(self.now);
         }
-        inbox.got_retained |= publish.retain;
-        inbox.got_live |= !publish.retain;
+        if publish.retain {
+            inbox.retained_at = Some(self.now);
+        } else {
+            inbox.got_live = true;
+        }
         if publish.qos == QoS::ExactlyOnce
             && let Some(packet_id) = publish.packet_id
         {
