@@ -77,6 +77,15 @@ pub(crate) struct Chooser {
     pub offers_engines: bool,
     /// The engine that belongs to the last [`Choice`], whose released type has no field for it.
     pub chosen_engine: Option<Engine>,
+    /// What the user has chosen to do on the dual board, until the Lab has taken it for its hints.
+    pub part_of_plan: Option<PlanPart>,
+}
+
+/// What a step of the plan for a class does on the dual board.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PlanPart {
+    Basics,
+    Switches,
 }
 
 impl Chooser {
@@ -169,14 +178,16 @@ impl Chooser {
         let scenarios = self.scenarios.as_mut()?;
         let shown = dialog::show(ui, "Lessons", dialog::LARGE, |ui| lessons.show(ui, scenarios));
         let runs_dual_board = lessons.running == DUAL_BOARD;
-        let opens = matches!(shown.inner, Some(LessonChoice::BuiltIn(_) | LessonChoice::DualBoard));
+        let opens =
+            matches!(shown.inner, Some(LessonChoice::BuiltIn(_) | LessonChoice::DualBoard(_)));
         if shown.is_closed || opens {
             self.lessons = None;
         }
         match shown.inner? {
             LessonChoice::BuiltIn(name) => return Some((name.to_owned(), Mode::Lesson)),
-            LessonChoice::DualBoard if runs_dual_board => {}
-            LessonChoice::DualBoard => {
+            LessonChoice::DualBoard(part) if runs_dual_board => self.part_of_plan = Some(part),
+            LessonChoice::DualBoard(part) => {
+                self.part_of_plan = Some(part);
                 let mode = if IN_BROWSER { Mode::Simulated } else { Mode::Real };
                 return Some((DUAL_BOARD.to_owned(), mode));
             }

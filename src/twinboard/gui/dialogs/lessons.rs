@@ -7,7 +7,7 @@ use lucide_icons::Icon;
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 
-use super::chooser::Scenarios;
+use super::chooser::{PlanPart, Scenarios};
 use super::plan;
 use crate::gui::style::theme;
 use crate::gui::style::tokens::{NARROW, space};
@@ -63,7 +63,7 @@ pub(super) enum LessonChoice {
     /// One that a teacher has added to the page.
     Added(String),
     /// The dual board, for a step of the plan.
-    DualBoard,
+    DualBoard(PlanPart),
     /// Forget all progress.
     Afresh,
 }
@@ -115,14 +115,14 @@ fn show_footer(
     let next = if next_of_plan.is_some() { later_lesson(done) } else { next_lesson(done) };
     if let Some(name) = next {
         let (number, title) = number_and_title(name);
-        let start = Button::primary(format!("Start lesson {number}")).icon(Icon::Play);
-        if start.hint(title).clicked(ui) {
+        let text = format!("Start lesson {number}");
+        let start = if next_of_plan.is_some() { Button::new(text) } else { Button::primary(text) };
+        if start.icon(Icon::Play).hint(title).clicked(ui) {
             clicked = Some(LessonChoice::BuiltIn(name));
         }
     }
     if let Some(activity) = next_of_plan {
-        let text = "Continue the plan";
-        let button = if next.is_some() { Button::new(text) } else { Button::primary(text) };
+        let button = Button::primary("Continue the plan");
         if button.icon(Icon::ArrowRight).hint(activity.title()).clicked(ui) {
             clicked = Some(activity.choice());
         }

@@ -4,6 +4,7 @@
 use egui::Ui;
 use lucide_icons::Icon;
 
+use super::chooser::PlanPart;
 use super::lessons::{LessonChoice, number_and_title};
 use crate::gui::style::theme;
 use crate::gui::style::tokens::NARROW;
@@ -15,7 +16,7 @@ pub(super) enum Activity {
     /// It takes the built-in lesson with this name.
     Lesson(&'static str),
     /// It tries something on the dual board.
-    DualBoard { what: &'static str, how: &'static str },
+    DualBoard { part: PlanPart, what: &'static str, how: &'static str },
 }
 
 /// Each step has its length in minutes.
@@ -23,6 +24,7 @@ const STEPS: [(u32, Activity); 4] = [
     (
         10,
         Activity::DualBoard {
+            part: PlanPart::Basics,
             what: "click, stop and cut",
             how: "Click a sensor, stop and start the card 2 monitor, and cut and mend the bridge.",
         },
@@ -32,6 +34,7 @@ const STEPS: [(u32, Activity); 4] = [
     (
         10,
         Activity::DualBoard {
+            part: PlanPart::Switches,
             what: "the three switches",
             how: "On board 2, switch off Retain, Persistent session and Disk, one at a time. The \
                   status bar names the clicks that show the effect.",
@@ -43,7 +46,7 @@ impl Activity {
     pub(super) fn choice(self) -> LessonChoice {
         match self {
             Self::Lesson(name) => LessonChoice::BuiltIn(name),
-            Self::DualBoard { .. } => LessonChoice::DualBoard,
+            Self::DualBoard { part, .. } => LessonChoice::DualBoard(part),
         }
     }
 

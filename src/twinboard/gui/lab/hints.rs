@@ -25,18 +25,28 @@ use crate::gui::{map, parts};
 
 /// Which hints are still due.
 #[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each belongs to another hint")]
 pub(crate) struct Hints {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
     pub(super) are_done: bool,
-    /// Whether the first hint was followed. A restart of the program would hide that.
-    has_tried: bool,
+    /// The hints before it were followed. A restart or a reset would hide that.
+    pub(super) stage: Stage,
     /// The text of the hint that is due.
     pub(super) next: Option<String>,
     /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
     pub(super) has_copies: bool,
     /// Whether to say that the programs have no windows of their own here, and how to open them.
     pub tells_of_one_window: bool,
+}
+
+/// What a hint is about, in the order of the hints.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    #[default]
+    Message,
+    Stop,
+    Bridge,
+    SlowMotion,
+    Switches,
 }
 
 /// A hint that the user can close.
@@ -60,11 +70,7 @@ impl Hints {
         if self.has_copies {
             return Some(copies_notice(snapshot));
         }
-        self.next = if self.are_done {
-            None
-        } else {
-            next_hint(snapshot, has_windows, tried, &mut self.has_tried)
-        };
+        self.next = if self.are_done { None } else { self.next_hint(snapshot, has_windows, tried) };
         self.are_done = self.next.is_none();
         let why = "Separate windows would cover each other on this screen.";
         let notice = match &self.next {
@@ -80,6 +86,59 @@ impl Hints {
             notice
         };
         Some(notice.closable("Close the hints", Action::Close(Hint::NextStep)))
+    }
+
+    /// The hint about what the user has not tried yet; `None` if all was tried.
+    fn next_hint(
+        &mut self,
+        snapshot: &Snapshot,
+        has_windows: bool,
+        tried: &[NodeSwitch],
+    ) -> Option<String> {
+        if snapshot.hosts.is_empty() {
+            return Some(
+                "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
+                    .to_owned(),
+            );
+        }
+        let cards = Cards::of(snapshot);
+        if cards.is_some() && !tried.is_empty() {
+            self.stage = Stage::Switches;
+        }
+        let message = message_hint(snapshot, has_windows);
+        if self.stage == Stage::Message && !message.was_followed {
+            return Some(message.text);
+        }
+        self.stage = self.stage.max(Stage::Stop);
+        let Some(cards) = cards else {
+            return bridge_hint(snapshot, message.again).or_else(|| failover_hint(snapshot));
+        };
+        let first = names::part(&snapshot.system, cards.first.name.as_str());
+        let click = format!("click a sensor of {first}");
+        let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
+        loop {
+            let (hint, next) = match self.stage {
+                _ if is_cut && self.stage <= Stage::Bridge => {
+                    (bridge_hint(snapshot, &click), Stage::SlowMotion)
+                }
+                Stage::Message | Stage::Stop => {
+                    (cards.stop_hint(snapshot, has_windows, &click), Stage::Bridge)
+                }
+                Stage::Bridge => (bridge_hint(snapshot, &click), Stage::SlowMotion),
+                Stage::SlowMotion => (slow_motion_hint(snapshot, &click), Stage::Switches),
+                Stage::Switches => return cards.switch_hint(snapshot, tried),
+            };
+            if hint.is_some() {
+                return hint;
+            }
+            self.stage = next;
+        }
+    }
+
+    /// Gives the hints again, from this stage on.
+    pub(super) fn begin_at(&mut self, stage: Stage) {
+        self.are_done = false;
+        self.stage = stage;
     }
 
     pub(super) fn close(&mut self, hint: Hint) {
@@ -105,39 +164,6 @@ fn copies_notice(snapshot: &Snapshot) -> Notice {
     notice.closable("Close what was found", Action::Close(Hint::Copies))
 }
 
-/// The hint about what the user has not tried yet: first to cause a message, and then to cut a bridge. `None` if all was
-/// tried.
-fn next_hint(
-    snapshot: &Snapshot,
-    has_windows: bool,
-    tried: &[NodeSwitch],
-    has_tried: &mut bool,
-) -> Option<String> {
-    if snapshot.hosts.is_empty() {
-        return Some(
-            "Add two boards with \"Add board\". Then drag from one board's \"Bridge\" button to the other board."
-                .to_owned(),
-        );
-    }
-    let hint = message_hint(snapshot, has_windows);
-    *has_tried |= hint.was_followed;
-    if !*has_tried {
-        return Some(hint.text);
-    }
-    let Some(cards) = Cards::of(snapshot) else {
-        return bridge_hint(snapshot, hint.again).or_else(|| failover_hint(snapshot));
-    };
-    let again =
-        format!("click a sensor of {}", names::part(&snapshot.system, cards.first.name.as_str()));
-    let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
-    cards
-        .stop_hint(snapshot, has_windows, &again)
-        .filter(|_| !is_cut)
-        .or_else(|| bridge_hint(snapshot, &again))
-        .or_else(|| slow_motion_hint(snapshot, &again))
-        .or_else(|| cards.switch_hint(snapshot, tried))
-}
-
 /// The two monitors of a dual board.
 struct Cards<'a> {
     first: &'a ProgramView,
@@ -151,15 +177,27 @@ impl<'a> Cards<'a> {
         Some(Self { first: of_kind("card1")?, second: of_kind("card2")? })
     }
 
+    /// Whether a client from outside has the place of the second monitor.
+    fn is_replaced(&self, snapshot: &Snapshot) -> bool {
+        let name = &self.second.name;
+        snapshot.successor(name).is_some() || snapshot.is_successor_offline(name)
+    }
+
     /// The hint to stop the second monitor, `click` a sensor, and start it, until it was started.
     fn stop_hint(&self, snapshot: &Snapshot, has_windows: bool, click: &str) -> Option<String> {
         let lane = snapshot.lab.history.part(self.second.name.as_str());
         let mut commands = lane.iter().filter_map(|change| Some((change.at, change.command()?)));
-        if commands
-            .clone()
-            .any(|(_, it)| matches!(it, Event::Node { action: NodeAction::Start, .. }))
-        {
+        let is_start =
+            |event: &Event| matches!(event, Event::Node { action: NodeAction::Start, .. });
+        if self.is_replaced(snapshot) || commands.clone().any(|(_, event)| is_start(event)) {
             return None;
+        }
+        let (board, _) = snapshot.program(&self.second.name)?;
+        if !board.power {
+            return Some(format!(
+                "Click the power button of {} to switch it on again.",
+                board.title
+            ));
         }
         let name = names::part(&snapshot.system, self.second.name.as_str());
         let place =
@@ -178,6 +216,9 @@ impl<'a> Cards<'a> {
 
     /// The hint to turn off the next of the three switches that the user has not tried.
     fn switch_hint(&self, snapshot: &Snapshot, tried: &[NodeSwitch]) -> Option<String> {
+        if self.is_replaced(snapshot) {
+            return None;
+        }
         let monitor = self.second.name.clone();
         let broker = NodeName::new(snapshot.broker_of(self.second)?.as_str());
         let switches = [
@@ -199,7 +240,12 @@ impl<'a> Cards<'a> {
 
 /// The hint to break a handshake, until slow motion was switched on. `click` says how to cause a message.
 fn slow_motion_hint(snapshot: &Snapshot, click: &str) -> Option<String> {
-    let is_hold = |event: &Event| matches!(event, Event::Cable { command: CableCommand::Set(fault), .. } if matches!(fault.kind, FaultKind::Hold(_)));
+    let is_hold = |event: &Event| match event {
+        Event::Cable { command: CableCommand::Set(fault), .. } => {
+            matches!(fault.kind, FaultKind::Hold(_))
+        }
+        _ => false,
+    };
     let was_used = snapshot.trace.iter().any(|entry| is_hold(&entry.event));
     if was_used || !has_bridges(snapshot) || !map::has_open_cards(snapshot) {
         return None;

@@ -39,7 +39,7 @@ use self::demo::Demos;
 use self::earlier_work::EarlierWork;
 use self::experiment::Experiments;
 use self::fates::Fates;
-use self::hints::Hints;
+use self::hints::{Hints, Stage};
 use self::notice_line::Line;
 use self::regions::Split;
 use self::reset::BeforeReset;
@@ -48,7 +48,7 @@ use self::testing::Testing;
 use self::verdict::Verdict;
 use super::context::outbox::Outbox;
 use super::context::truth;
-use super::dialogs::chooser::{Choice, Chooser};
+use super::dialogs::chooser::{Choice, Chooser, PlanPart};
 use super::dialogs::consent;
 use super::dialogs::export::Export;
 use super::dialogs::fresh_start::FreshStart;
@@ -152,6 +152,8 @@ struct Saved {
     grid: Option<Grid>,
     /// Whether the hints are not needed any more.
     knows_hints: bool,
+    /// Whether the hints have come to the dual board's switches.
+    is_at_switches: bool,
     answers: BTreeMap<String, Answers>,
     /// The lines of the console that have a button.
     console_buttons: Vec<String>,
@@ -164,9 +166,13 @@ impl Lab {
     /// A Lab with what an earlier one has saved.
     pub(crate) fn load(storage: Option<&dyn Storage>) -> Self {
         let saved = storage.and_then(|storage| eframe::get_value::<Saved>(storage, KEY));
-        let Saved { grid, knows_hints, answers, console_buttons } = saved.unwrap_or_default();
+        let Saved { grid, knows_hints, is_at_switches, answers, console_buttons } =
+            saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
+        if is_at_switches {
+            lab.hints.stage = Stage::Switches;
+        }
         lab.map.layout.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -176,6 +182,7 @@ impl Lab {
         let saved = Saved {
             grid: self.map.layout.custom_grid().cloned(),
             knows_hints: self.hints.are_done,
+            is_at_switches: self.hints.stage == Stage::Switches,
             answers: self.answers.clone(),
             console_buttons: self.console.lines_to_save(),
         };
@@ -300,7 +307,15 @@ impl Lab {
         self.chooser
             .follow_draft(self.editor.files().and_then(|files| files.source.draft.as_deref()));
         self.chooser.open_dropped(ui, cx.run_status.is_some());
-        let choice = self.chooser.show(ui)?;
+        let choice = self.chooser.show(ui);
+        if let Some(part) = self.chooser.part_of_plan.take() {
+            self.experiments.tried.clear();
+            self.hints.begin_at(match part {
+                PlanPart::Basics => Stage::Message,
+                PlanPart::Switches => Stage::Switches,
+            });
+        }
+        let choice = choice?;
         if let Some(keeper) = self.editor.data_keeper() {
             keeper.choose_engine(self.chooser.chosen_engine.take());
         }

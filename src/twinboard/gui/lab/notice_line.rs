@@ -22,7 +22,7 @@ use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::Dismissed;
 use super::demo::{self, DemoAction};
-use super::hints::Hint;
+use super::hints::{Hint, Stage};
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
 use super::stepping::StepAction;
@@ -226,13 +226,18 @@ impl Line {
         self.confirmation.as_ref().map(|shown| shown.notice(next))
     }
 
-    /// The newest mistake of a client that the user has not dismissed.
-    fn mistake(&mut self, snapshot: &Snapshot) -> Option<Notice> {
+    /// The newest mistake of a client that the user has not dismissed. A client that only watches a
+    /// demo must not hide its sentences.
+    fn mistake(&mut self, snapshot: &Snapshot, is_demo: bool) -> Option<Notice> {
         let key = |mistake: &Diagnosis| (mistake.cause, mistake.session.clone());
         let all = &snapshot.lab.mistakes;
         self.dismissed_mistakes.retain(|known| all.iter().any(|mistake| key(mistake) == *known));
-        let mistake =
-            all.iter().find(|mistake| !self.dismissed_mistakes.contains(&key(mistake)))?;
+        let is_of_guest = |mistake: &Diagnosis| {
+            let mut clients = snapshot.lab.clients.iter();
+            clients.any(|client| client.session == mistake.session && client.program.is_none())
+        };
+        let mut shown = all.iter().filter(|mistake| !is_demo || !is_of_guest(mistake));
+        let mistake = shown.find(|mistake| !self.dismissed_mistakes.contains(&key(mistake)))?;
         let fix =
             mistake.fix.map(|fix| format!(" Fix: {}.", names::unquoted(&snapshot.system, fix)));
         let notice =
@@ -342,7 +347,7 @@ impl Lab {
         // The sentence about a start stays until the next click, so it has to name that click.
         if let (Some(restored), Some(next)) = (&mut restored, &self.hints.next)
             && !is_result
-            && snapshot.commands_done > 0
+            && (snapshot.commands_done > 0 || self.hints.stage == Stage::Switches)
         {
             restored.text += &format!("\nNext: {next}");
         }
@@ -435,7 +440,9 @@ impl Lab {
             .or_else(|| self.demos.script_warning(snapshot))
             .or_else(|| self.lost_state_notice(snapshot))
             .or_else(|| self.step_notice(snapshot).filter(|_| !self.demos.is_open()))
-            .or_else(|| self.line.mistake(snapshot).filter(|_| tells_mistakes))
+            .or_else(|| {
+                self.line.mistake(snapshot, self.demos.is_open()).filter(|_| tells_mistakes)
+            })
             .or(steps)
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))

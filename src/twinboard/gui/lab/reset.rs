@@ -64,6 +64,9 @@ impl Lab {
         {
             text += " Your edits are kept under \"Open\".";
         }
+        if frame.cx.programs().any(|(_, program)| frame.cx.successor(&program.name).is_some()) {
+            text += " Your client keeps running, so it may publish its old states again.";
+        }
         self.line.confirm(ui, text);
     }
 

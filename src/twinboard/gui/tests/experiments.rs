@@ -7,6 +7,7 @@ use twinboard_execution::verdict::account::Outcome;
 
 use super::switch_table::{CARD1, CARD2, DISPLAY, tiles};
 use super::*;
+use crate::gui::app::test_app::scenarios;
 use crate::gui::texts::event_text::Level;
 
 const RETAIN: &str = "Retain of Card 2 monitor";
@@ -163,9 +164,53 @@ fn the_readmes_steps_make_the_difference_that_it_promises() {
             let line = |app: &mut TestApp| TestApp::window(&app.snapshot(), CARD2, DESKTOP);
             line(&mut with).expect(&["Queued: sensor 1 KO, then OK."]);
             assert!(!line(&mut without).shows_part("Queued"));
-            without.expect(&["Card 2 monitor missed 1 message. It said \"sensor 1 KO\"."]);
+            without.expect(&["Card 2 monitor missed 1 message: ", "It said \"sensor 1 KO\"."]);
         }
     }
+}
+
+#[test]
+fn a_missed_message_is_named_by_its_change() {
+    let mut app = dual_board();
+    click(&mut app, &[SENSOR_1, "Click sensor 2 of *", SESSION, STOP, SENSOR_1, SENSOR_1, START]);
+    app.expect(&["It said \"sensor 1 OK\"."]);
+}
+
+#[test]
+fn the_hints_stay_with_the_switches_once_the_user_has_begun_with_them() {
+    let mut app = dual_board();
+    click(&mut app, &[RETAIN, RETAIN, "Close the confirmation"]);
+    app.expect(&["To see what \"Persistent session\" saves"]);
+}
+
+#[test]
+fn the_last_step_of_the_plan_begins_with_the_first_switch() {
+    const HINT: &str = "To see what \"Retain\" saves";
+    let mut app = dual_board();
+    app.offer(scenarios());
+    click(&mut app, &[RETAIN, RETAIN, "Close the confirmation", "Close the hints"]);
+    click(&mut app, &["Lessons", "Step 4 of the plan*"]);
+    app.expect(&[HINT]);
+
+    // From a lesson, the dual board opens in a new window.
+    let mut lesson = TestApp::playing("restoring", DESKTOP);
+    lesson.offer(scenarios());
+    lesson.choose("Lessons");
+    lesson.click_last("Step 4 of the plan*");
+    let mut storage = fixtures::MemoryStorage::default();
+    lesson.harness.state().save(&mut storage);
+    let folder = Folder::builtin("dual-board").expect("built in");
+    let mut app = TestApp::playing_files(folder, DESKTOP, Some(&storage));
+    app.frames(10);
+    app.expect(&[HINT]);
+}
+
+#[test]
+fn a_hint_does_not_send_the_user_to_a_board_without_power() {
+    let mut app = dual_board();
+    click(&mut app, &[SENSOR_1, "Power off Board 2"]);
+    app.frames(60);
+    app.expect(&["Click the power button of Board 2"]);
 }
 
 #[test]

@@ -358,12 +358,18 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     // A client that has lost its broker is not called stopped.
     let _stream = connect_as_card_2(&lab, false);
     lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
+    assert!(!lab.app.shows_part("and then click \"Start\""), "{:?}", lab.app.names());
     let restart = Command::Node { node: NodeName::new("board2"), action: Action::Restart };
     lab.world().commands.send(restart).expect("it runs");
     lab.wait_until(|lab| {
         lab.app.shows_part("Select Card 2 monitor: Client offline")
             && lab.app.shows_part("Your client in the place of Card 2 monitor is offline")
     });
+
+    let _stream = connect_as_card_2(&lab, false);
+    lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
+    lab.app.choose("Reset*");
+    lab.app.expect(&["Your client keeps running"]);
 }
 
 #[test]
@@ -380,4 +386,17 @@ fn the_demo_does_not_begin_while_a_client_has_the_place_of_a_program() {
     lab.app.click("Play demo");
     assert_eq!(lab.app.take_commands(), []);
     lab.app.expect(&["Your client has taken the place of Card 2 monitor"]);
+}
+
+#[test]
+fn the_mistake_of_a_client_that_watches_does_not_hide_the_demo() {
+    let mut lab = LiveLab::start(&dual_board());
+    lab.wait_until(|lab| is_at_rest(&lab.snapshot) && lab.app.verdict_level() == Level::Good);
+    let mut watcher = connect(lab.address([127, 0, 0, 1]), *b"ann").expect("a connection");
+    // The monitor ignores this payload.
+    watcher.write_all(b"\x30\x13\0\x0dsensors/card1junk").expect("sent");
+    lab.wait_until(|lab| !lab.snapshot.lab.mistakes.is_empty());
+    lab.app.expect(&["Client mistake"]);
+    lab.app.choose("Play demo");
+    lab.app.expect(&["The demo begins."]);
 }

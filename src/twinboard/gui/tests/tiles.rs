@@ -132,14 +132,14 @@ fn the_notes_and_the_line_follow_a_click_and_a_restart() {
 
     lab.act(CARD2, Action::Stop).click(CARD1, 1).act(CARD2, Action::Start);
     let notes = "restored, restored, restored, was queued, was queued, was queued";
-    let restore = "Restored from the retained sensors/all and the queued sensors/card1.";
+    let restore = "Queued: sensor 1 KO. Restored from the retained sensors/all.";
     expect(lab, CARD2, notes, restore);
     // Card 1 publishes the same states again, which is not a change.
     lab.wait(Duration::from_mins(5)).act(CARD1, Action::Restart);
     expect(lab, CARD2, notes, restore);
-    expect(lab, CARD1, "restored, restored, restored", "Restored from the retained sensors/card1.");
+    expect(lab, CARD1, "restored, restored, restored", "Restored from the retained sensors/all.");
     lab.click(CARD2, 5);
-    let notes = "restored, clicked, restored, was queued, was queued, was queued";
+    let notes = "restored, clicked, restored, -, -, -";
     expect(lab, CARD2, notes, "Published sensors/all. Its broker has it.");
 }
 

@@ -102,7 +102,7 @@ fn a_queued_state_says_how_long_it_took() {
     wait(&mut app, 4);
     app.expect(&[
         "The bridge is cut, and the displays are behind: 1 message is queued",
-        "Sensor 2 = KO: queued at Board 1's broker, for 5 s.",
+        "Sensor 2 = KO: queued at Board 1's broker, for 5\u{a0}s.",
     ]);
     app.expect(&[
         "Global display shows sensor 2 as OK; this may be out of date; wrong, the sensor is KO",
@@ -169,7 +169,7 @@ fn a_lower_qos_and_a_clean_session_queue_nothing() {
     for (change, expected) in [
         (
             "QoS 0 for sensors/card1",
-            "Sensor 2 = KO: not queued for the bridge, for 1 s. A broker does not queue QoS 0 messages, and the bridge was offline. The retained message is sent",
+            "Sensor 2 = KO: not queued for the bridge, for 1\u{a0}s. A broker does not queue QoS 0 messages, and the bridge was offline. The retained message is sent",
         ),
         (
             "Persistent session",

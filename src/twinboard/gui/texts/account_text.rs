@@ -1,6 +1,7 @@
 //! The sentences about missed and duplicated messages, for the notice line and for *Why?*.
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{NodeName, System};
@@ -8,7 +9,7 @@ use twinboard_execution::run::story::states_text;
 use twinboard_execution::verdict::account::{
     Account, Exception, Outcome, Reason, SubscriberAccount, Wait,
 };
-use twinboard_execution::verdict::journey::Origin;
+use twinboard_execution::verdict::journey::{Journey, Origin};
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::{brief, capitalized, counted, listed};
 
@@ -19,6 +20,8 @@ pub(crate) const FEW: usize = 2;
 const MAX_DETAILS: usize = 3;
 /// One sentence names at most this many subscribers.
 const MAX_SUBSCRIBERS: usize = 3;
+/// A program publishes a change of a sensor within this time.
+const REACTION_TIME: Duration = Duration::from_millis(500);
 
 /// Who, how many and why, with one sentence for each of at most `most` causes. The newest warning
 /// comes first. `None` if no message has one of these outcomes.
@@ -86,7 +89,6 @@ fn by_cause(
 
 /// The sentences about the newest miss: who has missed how many, the states in that message, and why.
 pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<String> {
-    let system = &snapshot.system;
     let misses = account.exceptions(&[Outcome::Missed]);
     let (subscriber, miss) = misses.iter().max_by_key(|(_, miss)| miss.example)?;
     // The example of a cause stays, even if its retained copy arrives after all.
@@ -95,22 +97,48 @@ pub(crate) fn missed_changes(snapshot: &Snapshot, account: &Account) -> Option<S
         .receipts(miss.example)
         .iter()
         .any(|it| it.subscriber == subscriber.id && it.live + it.retained > 0);
-    let states = journeys.get(miss.example).and_then(|it| states_text(&it.payload));
-    let which = if miss.messages == 1 { "It" } else { "The last one" };
-    let said = match states {
-        Some(states) if !has_arrived => format!(" {which} said \"{}\".", brief(states)),
-        _ => String::new(),
-    };
-    Some(match switch_text(snapshot, subscriber, miss) {
-        Some(switch) if misses.len() == 1 => {
-            let who = capitalized(&names::unquoted(system, &statement(system, subscriber, miss)));
-            format!("{who}.{said} Nothing was queued, because {switch}.")
+    let mut text = sentences(&snapshot.system, account, &[Outcome::Missed], 1)?;
+    if let Some(journey) = journeys.get(miss.example).filter(|_| !has_arrived)
+        && let Some(states) =
+            change_in(snapshot, subscriber, &journey).or_else(|| states_text(&journey.payload))
+    {
+        let which = if miss.messages == 1 { "It" } else { "The last one" };
+        text += &format!(" {which} said \"{}\".", brief(states));
+    }
+    if let Some(switch) = switch_text(snapshot, subscriber, miss) {
+        text += &format!(" {switch}.");
+    }
+    Some(text)
+}
+
+/// The change of a sensor that has caused a message to a program: "sensor 1 OK". The payload has the
+/// other sensors, too, and does not tell which one has changed.
+fn change_in(
+    snapshot: &Snapshot,
+    subscriber: &SubscriberAccount,
+    message: &Journey,
+) -> Option<String> {
+    let (_, viewer) = snapshot.programs().find(|(_, it)| subscriber.is_program(&it.name))?;
+    let topic = viewer.setup.sensor_topics.iter().find(|it| it.topic == message.topic)?;
+    let states = viewer.setup.states_in(topic, &message.payload)?;
+    let mut changes = Vec::new();
+    for (_, owner) in snapshot.programs() {
+        for state in &states {
+            let is_own = owner.state.own_sensors.iter().any(|own| own.name == state.name);
+            let mut lane = snapshot.lab.history.sensor(&owner.name, &state.name).iter();
+            if is_own && let Some(change) = lane.rfind(|change| change.at <= message.began) {
+                changes.push((change.at, state));
+            }
         }
-        Some(switch) => {
-            format!("{}{said} {switch}.", sentences(system, account, &[Outcome::Missed], 1)?)
-        }
-        None => sentences(system, account, &[Outcome::Missed], 1)? + &said,
-    })
+    }
+    changes.retain(|(at, _)| message.began < *at + REACTION_TIME);
+    changes.sort_by_key(|(at, _)| *at);
+    match changes[..] {
+        // A start sets all sensors at once.
+        [.., (before, _), (last, _)] if before == last => None,
+        [.., (_, state)] => Some(format!("{} {}", state.name.title(), state.words())),
+        [] => None,
+    }
 }
 
 /// Names the switch that has caused a miss, if it is still off.

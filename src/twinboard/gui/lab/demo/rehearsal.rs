@@ -68,6 +68,11 @@ impl Rehearsal {
         self.deviations.iter().filter(move |deviation| deviation.sentence_step == step)
     }
 
+    /// The first deviation of any sentence.
+    pub(super) fn first(&self) -> Option<&Deviation> {
+        self.deviations.iter().find(|deviation| deviation.effect != Effect::EndsOtherwise)
+    }
+
     /// The index of the step that will wait in vain, and why.
     pub(super) fn failure(&self) -> Option<(usize, &Deviation)> {
         self.deviations.iter().find_map(|deviation| Some((deviation.failed_step?, deviation)))

@@ -160,9 +160,17 @@ fn steps_that_name(words: &str, folder: Folder) -> String {
         }
         frames_of_last_step += 1;
     });
+    // The last sentence sums up the others, so it names a switch exactly if one of them has.
+    let is_summed_up = named.pop_if(|step| step == "12").is_some();
     if last.title == STOPS_HERE {
         let is_quick_and_named = frames_of_last_step < 80 && last.text.contains(words);
         named.push(if is_quick_and_named { "stop".to_owned() } else { last.text });
+    } else {
+        assert_eq!(
+            (is_summed_up, last.text.contains(words)),
+            (!named.is_empty(), is_summed_up),
+            "{words}"
+        );
     }
     assert!(end.cables.iter().all(|cable| cable.faults.is_empty()), "{words}");
     assert!(end.hosts.iter().flat_map(|host| &host.nodes).all(|node| node.run().is_alive()));
@@ -240,7 +248,8 @@ fn of_several_switches_each_is_named_at_its_own_step_also_in_a_saved_copy() {
         }
     });
     named.dedup();
-    assert_eq!(named, ["Step 4 of 12. \"Persistent session\"", "Step 10 of 12. \"Disk\""]);
+    assert_eq!(named[..2], ["Step 4 of 12. \"Persistent session\"", "Step 10 of 12. \"Disk\""]);
+    assert!(named[2].starts_with("Step 12 of 12."), "{named:?}");
 }
 
 /// Runs on the simulated mosquitto, whose script has further steps.

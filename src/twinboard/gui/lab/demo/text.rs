@@ -17,10 +17,15 @@ pub(super) fn correction(
     step: usize,
     snapshot: &Snapshot,
 ) -> Option<String> {
-    let deviation = rehearsal
-        .of_sentence(step)
-        .find(|deviation| deviation.effect != Effect::EndsOtherwise || !is_as_expected(snapshot))?;
     let system = &*snapshot.system;
+    let own = rehearsal
+        .of_sentence(step)
+        .find(|deviation| deviation.effect != Effect::EndsOtherwise || !is_as_expected(snapshot));
+    let Some(deviation) = own else {
+        // A sentence at the very last step sums up the earlier ones.
+        let earlier = rehearsal.first().filter(|_| step + 1 == system.steps.len())?;
+        return Some(format!("{}, so some steps have ended otherwise.", switches(system, earlier)));
+    };
     let cause =
         format!("{}, so {}.", switches(system, deviation), effect(system, &deviation.effect));
     Some(match action(system, &system.steps.get(step)?.action) {
