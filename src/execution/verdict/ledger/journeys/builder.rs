@@ -379,8 +379,10 @@ impl JourneyBuilder<'_> {
         } else {
             return None;
         };
-        if destinations.contains(&to) || !bridge.rules.matching(direction, &visit.topic).is_empty()
-        {
+        // A later rule may have taken the retained message, which then waits in the session.
+        let has_rule = !bridge.rules.matching(direction, &visit.topic).is_empty()
+            || self.record.last_delay(visit.message.as_ref().map(|it| it.key), session).is_some();
+        if has_rule || destinations.contains(&to) {
             return None;
         }
         let to = Receiver::Bridge {

@@ -94,6 +94,20 @@ fn what_an_old_subscription_brings_is_no_duplicate() {
     judge_steps(&dual_board_like_mosquitto(), 32, &[edit]);
 }
 
+/// The connection ends while the copy for the new rule waits for its commit.
+#[test]
+fn a_retained_message_that_a_new_rule_has_queued_does_not_lack_a_rule() {
+    let steps = [
+        "disk_full = 'board1'; 0.479022",
+        "console = 'mosquitto_pub -h board2 -t sensors/card1 -q 1 -V 5 -i p6 -m m6 -r'; 0.417207",
+        "power_on = 'board1'; 3.746273",
+        "edit board2.conf 1 topic # out 2; 0.111792",
+        "disk_full = 'board2'; 0.003262",
+        "console = 'mosquitto_pub -h board1 -t other -q 0 -i \"\" -m m17 -r'; 0.291133",
+    ];
+    judge_steps(&Folder::builtin("dual-board").expect("it is built in"), 58, &steps);
+}
+
 /// A broker like mosquitto loses messages when it is killed, so it gets only quiet schedules.
 #[test]
 fn the_lab_tells_the_truth_about_edited_rules() {

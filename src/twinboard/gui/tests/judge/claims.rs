@@ -185,7 +185,9 @@ impl ClaimedHops {
                 }
                 state => !state.is_loss() && !state.is_unwanted(),
             });
+            // A copy gets its hop when it is sent. Until then, the journey must not deny it.
             let may_be_copy = held.may_be_copy
+                || states.is_empty() && truth.is_retained_from_before_rule(&held.item)
                 || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
             let holds = is_claimed || may_be_copy || !truth.serving.contains(&held.broker);
             ensure(holds, "in a queue, but not called queued", (held, states))?;

@@ -461,6 +461,20 @@ impl Truth {
         })
     }
 
+    /// Whether the receiver is a bridge that had no outgoing rule for this retained message when
+    /// it was published.
+    pub(super) fn is_retained_from_before_rule(&self, (client, content): &Item) -> bool {
+        let had_no_rule = |publication: &Publication| {
+            let system = self.before_edits.get(publication.edits).unwrap_or(&self.system);
+            let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
+            bridges.any(|bridge| {
+                bridge.local_clientid == *client
+                    && bridge.rules.forward(Direction::Out, &publication.topic).is_none()
+            })
+        };
+        self.retained.contains(content) && self.publications_of(content).any(had_no_rule)
+    }
+
     pub(super) fn is_clean_bridge(&self, client: &ClientId) -> bool {
         self.bridges().any(|bridge| {
             bridge.cleansession

@@ -320,21 +320,24 @@ impl<'a> Recorder<'a> {
         entry: &Entry,
     ) {
         match event {
-            // A bridge's rule has renamed the message, which gives it a further number.
-            BrokerEvent::TakenOut { message, becomes, .. } if !self.pending.wills.is_empty() => {
+            BrokerEvent::TakenOut { message, becomes, client, .. } => {
                 if let Some(&journey) = self.pending.wills.get(&(*message, broker.clone())) {
+                    // A rule that renames the will gives it a further number.
                     self.pending.wills.insert((*becomes, broker.clone()), journey);
+                } else if let Some(key) = self.messages.key_by_number(broker, *message)
+                    && let Some(Message { retain: true, deliveries, .. }) = self.messages.get(key)
+                    && deliveries.iter().all(|delivery| delivery.to.client != *client)
+                {
+                    // This is a retained copy for a rule that is newer than the message.
+                    self.note_delay(broker, *message, client, HopState::InFlight);
                 }
             }
             BrokerEvent::Committed { .. } if !self.pending.wills.is_empty() => {
                 self.pending.last_commits.insert(broker.clone(), entry.at);
             }
             BrokerEvent::Queued { message, client, behind, .. } => {
-                let state = if *behind == WaitReason::Offline {
-                    HopState::Queued
-                } else {
-                    HopState::InFlight
-                };
+                let is_offline = *behind == WaitReason::Offline;
+                let state = if is_offline { HopState::Queued } else { HopState::InFlight };
                 self.note_delay(broker, *message, client, state);
             }
             BrokerEvent::Dropped { message: Some(number), client, reason, .. } => {
