@@ -372,11 +372,13 @@ impl Ledger {
         });
         let configured = bridges.iter().map(|bridge| with_remote(bridge, &bridge.remote));
         self.bridges = Arc::new(Bridges::new(present.collect(), configured.collect()));
-        for bridge in &Arc::clone(&self.bridges).all {
+        for (index, bridge) in Arc::clone(&self.bridges).all.iter().enumerate() {
             let is_native = self.brokers.reports(&bridge.local);
             let session = self.brokers.session(&bridge.local_key());
             let before = session.rules.replace(OutgoingRules::of(bridge));
             session.persistent = bridge.persistent;
+            // A retained message that has gone to one address is sent to the others, too.
+            session.may_resend_retained |= bridge.remote != self.bridges.configured[index].remote;
             if before.is_some() && before != session.rules {
                 // The bridge sends all retained messages again.
                 session.may_resend_retained = true;

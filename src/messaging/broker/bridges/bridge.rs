@@ -4,11 +4,11 @@
 //! remote broker, and the QoS 2 handshakes of both directions. So a bridge delivers exactly once,
 //! even if the connection is cut or the process is killed.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::broker::ids::{ConnId, SessionKey};
-use crate::broker::storage::durable::Subscription;
+use crate::broker::storage::durable::{MessageId, Subscription};
 use crate::mqtt::{Filter, PacketId};
 
 /// What changes in a bridge while the broker runs. Its options are in `BridgeSettings`.
@@ -20,6 +20,9 @@ pub(crate) struct Bridge {
     pub deadline: Option<Duration>,
     /// Index of the address in use, or of the last one tried.
     pub address_index: usize,
+    /// By the index of an address: the retained messages that needed no sending when the bridge
+    /// last left it. It is not stored, so after a restart each other address gets all of them.
+    pub retained_when_left: BTreeMap<usize, BTreeSet<MessageId>>,
     /// When [`Timer::Probe`](crate::broker::timers::Timer::Probe) is due.
     pub probe_at: Option<Duration>,
     /// While the bridge uses a fallback address: a connection that only tests the first address.
@@ -82,6 +85,7 @@ impl Bridge {
             link: Link::Waiting { reason: "not dialled yet".to_owned() },
             deadline: None,
             address_index: 0,
+            retained_when_left: BTreeMap::new(),
             probe_at: None,
             probe: None,
             has_dialled: false,

@@ -4,6 +4,7 @@
 //! This file also resends retained messages that the other side lacks, and makes the notification:
 //! the retained `1` or `0` that says whether the bridge is connected.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::bridge::{Bridge, Link};
@@ -15,7 +16,7 @@ use crate::broker::routing::route::Publisher;
 use crate::broker::sessions::pending_delivery::DeliveryOptions;
 use crate::broker::settings::BridgeSettings;
 use crate::broker::settings::differences::Difference;
-use crate::broker::storage::durable::{Digest, Subscription};
+use crate::broker::storage::durable::{Digest, MessageId, Subscription};
 use crate::broker::storage::numbered::NumberedMessage;
 use crate::defect;
 use crate::defect::Defect;
@@ -166,6 +167,18 @@ impl Broker {
     /// this bridge, and those that wait in its session already: they would arrive twice. A broker like mosquitto
     /// sends those, too.
     pub(super) fn deliver_retained_out(&mut self, bridge: BridgeNumber) {
+        self.deliver_retained_out_except(bridge, &BTreeSet::new());
+    }
+
+    /// Sends the retained messages that have changed since the bridge last used its present
+    /// address. An unchanged one could overwrite a newer value there.
+    pub(super) fn deliver_retained_since_left(&mut self, bridge: BridgeNumber) {
+        let state = &mut self.bridges[bridge.0];
+        let unchanged = state.retained_when_left.remove(&state.address_index).unwrap_or_default();
+        self.deliver_retained_out_except(bridge, &unchanged);
+    }
+
+    fn deliver_retained_out_except(&mut self, bridge: BridgeNumber, known: &BTreeSet<MessageId>) {
         self.retained.expire(self.now, &mut self.commits);
         let key = self.bridges[bridge.0].session;
         let pending = self.sessions[key].outgoing.newest_by_topic();
@@ -179,6 +192,9 @@ impl Broker {
         };
         for (index, rule) in subscribing {
             for retained in self.retained.matched_by(rule.local_filter()) {
+                if known.contains(&retained.numbered.id) {
+                    continue;
+                }
                 let message = &retained.numbered.message;
                 let Some(topic) = rules.rename(Direction::Out, &message.topic) else { continue };
                 let content = (message.payload.clone(), outgoing_retain);
@@ -202,19 +218,54 @@ impl Broker {
         }
     }
 
-    /// A digest of the rules, to notice when they change. An incoming rule without a prefix is left out, because the
-    /// granted subscriptions show its changes.
-    pub(super) fn rules_digest(&self, bridge: BridgeNumber) -> Digest {
+    /// Remembers which retained messages the broker that a bridge leaves has got. Those that still
+    /// wait in the session may go to another address.
+    pub(super) fn note_retained_when_leaving(&mut self, bridge: BridgeNumber) {
+        let settings = self.bridge_settings(bridge);
+        if settings.addresses.len() == 1 {
+            return;
+        }
+        let Some(address_index) = self.address_of_last_exchange(bridge) else { return };
+        let pending = self.sessions[self.bridges[bridge.0].session].outgoing.newest_by_topic();
+        let mut known = BTreeSet::new();
+        for (_, rule) in settings.rules.subscribing(Direction::Out) {
+            for retained in self.retained.matched_by(rule.local_filter()) {
+                let NumberedMessage { id, message } = &retained.numbered;
+                let topic = settings.rules.rename(Direction::Out, &message.topic);
+                let waiting = topic.and_then(|topic| pending.get(&topic));
+                if waiting != Some(&(message.payload.clone(), settings.outgoing_retain)) {
+                    known.insert(*id);
+                }
+            }
+        }
+        self.bridges[bridge.0].retained_when_left.insert(address_index, known);
+    }
+
+    /// The index of the address with which a bridge has last exchanged the retained messages. It is
+    /// `None` if the rules have changed since, or after a lost session or a dropped retained message.
+    pub(super) fn address_of_last_exchange(&self, bridge: BridgeNumber) -> Option<usize> {
+        let stored = self.sessions[self.bridges[bridge.0].session].retained_sent_for?;
+        let mut indexes = 0..self.bridge_settings(bridge).addresses.len();
+        indexes.find(|index| self.exchange_digest(bridge, *index) == stored)
+    }
+
+    /// A digest of the rules and of an address, to notice when they change. An incoming rule without a prefix is left
+    /// out, because the granted subscriptions show its changes. The first address is left out, as in released stores.
+    pub(super) fn exchange_digest(&self, bridge: BridgeNumber, address_index: usize) -> Digest {
         let rules = self.bridge_settings(bridge).rules.iter();
         let rules = rules.filter(|rule| rule.goes(Direction::Out) || rule.has_prefix());
-        Digest::of_lines(rules.map(ToString::to_string))
+        let mut lines: Vec<_> = rules.map(ToString::to_string).collect();
+        if address_index > 0 {
+            lines.push(format!("address {address_index}"));
+        }
+        Digest::of_lines(lines)
     }
 
     /// Lets the next connection exchange the retained messages if the rules have changed, even if they change back
     /// before that. Messages that are published meanwhile may be queued under another topic, or not at all.
     pub(in crate::broker) fn note_changed_rules(&mut self, bridge: BridgeNumber) {
         let key = self.bridges[bridge.0].session;
-        if self.sessions[key].retained_sent_for != Some(self.rules_digest(bridge)) {
+        if self.address_of_last_exchange(bridge).is_none() {
             self.sessions[key].set_retained_sent_for(None, &mut self.commits);
         }
     }

@@ -165,15 +165,15 @@ impl Broker {
             self.subscribe_each_rule(bridge, conn);
             self.send_waiting(key);
             self.deliver_retained_out(bridge);
-            let rules = self.rules_digest(bridge);
+            // Each address gets all retained messages, so it does not matter which one this is.
+            let rules = self.exchange_digest(bridge, 0);
             self.sessions[key].set_retained_sent_for(Some(rules), &mut self.commits);
             return self.send_waiting(key);
         }
         self.send_waiting(key);
-        let rules = Some(self.rules_digest(bridge));
-        // `retained_sent_for` is a hash of the rules at the last exchange of retained messages. It
-        // is `None` after a lost session or a dropped retained message.
-        let exchanges_retained = self.sessions[key].retained_sent_for != rules;
+        let address_index = self.bridges[bridge.0].address_index;
+        let last_address = self.address_of_last_exchange(bridge);
+        let exchanges_retained = last_address.is_none();
         if exchanges_retained
             && !settings.peer
             && !defect::is_planted(Defect::BridgeStaysUnsubscribed)
@@ -183,8 +183,11 @@ impl Broker {
         self.subscribe_remote(bridge, conn, session_present);
         if exchanges_retained || defect::is_planted(Defect::BridgeResendsRetained) {
             self.deliver_retained_out(bridge);
-            self.sessions[key].set_retained_sent_for(rules, &mut self.commits);
+        } else if last_address != Some(address_index) {
+            self.deliver_retained_since_left(bridge);
         }
+        let digest = self.exchange_digest(bridge, address_index);
+        self.sessions[key].set_retained_sent_for(Some(digest), &mut self.commits);
         self.send_waiting(key);
         self.notify_locally(bridge, true);
     }
@@ -253,6 +256,7 @@ impl Broker {
     ) {
         let key = self.bridges[bridge.0].session;
         if self.sessions[key].conn == Some(conn) {
+            self.note_retained_when_leaving(bridge);
             self.sessions[key].end_connection(&mut self.commits);
             if !self.sessions[key].persistent {
                 self.sessions[key].forget_received(&mut self.commits);

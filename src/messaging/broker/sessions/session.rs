@@ -88,8 +88,8 @@ pub struct Session {
     pub(super) connection_number: u32,
     /// The packet id of the last new QoS 2 message on this connection.
     pub(super) last_new_id: Option<PacketId>,
-    /// For a bridge's session: the hash of the rules by which it last sent the retained messages.
-    /// `None` if it must send them at its next connection.
+    /// For a bridge's session: the hash of the rules by which it last sent the retained messages,
+    /// and of the address to which it sent them. `None` if it must send them at its next connection.
     pub retained_sent_for: Option<Digest>,
     /// For the session of a remote broker's bridge: whether it must get the retained messages
     /// again, because some were dropped.

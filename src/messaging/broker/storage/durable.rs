@@ -86,8 +86,8 @@ pub enum Record {
     /// The handshake of a received QoS 2 message has ended: its PUBREL came, its PUBREC had an
     /// error, or the other side has lost its session.
     Release { client: ClientId, packet_id: PacketId },
-    /// A bridge has sent its remote broker the retained messages for rules with this digest.
-    /// `None`: it must send them again at the next connect.
+    /// A bridge has sent its remote broker the retained messages for the rules and the address with
+    /// this digest. `None`: it must send them again at the next connect.
     BridgeRetainedSent { client: ClientId, rules: Option<Digest> },
     /// Whether a remote broker's bridge missed retained messages and must get them again.
     MissedRetained { client: ClientId, missed: bool },

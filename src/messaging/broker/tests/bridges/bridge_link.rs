@@ -77,6 +77,31 @@ fn bridge_returns_to_its_first_address() {
     assert_eq!(bench.dials.len(), 0);
 }
 
+/// An unchanged retained message could overwrite a newer one at the first address.
+#[test]
+fn first_address_gets_only_the_retained_messages_that_it_has_missed() {
+    let mut bench = bench_with_bridge(|settings| {
+        settings.rules = bridge(&[("#", Direction::Out, Q0, "", "")]).rules;
+        settings.addresses.push(address("second"));
+    });
+    let first = bench.connect_bridge(NO_SESSION);
+    let publisher = bench.connect("publisher", CLEAN);
+    bench.publish(publisher, retain(publish("unchanged", "old", Q0, 0)));
+    bench.take_sent(first);
+    bench.cut(first);
+    fail_next_dial(&mut bench);
+    let second = bench.connect_bridge(NO_SESSION);
+    let publisher = bench.connect("later publisher", CLEAN);
+    let missed = retain(publish("changed", "new", Q0, 0));
+    bench.publish(publisher, missed.clone());
+    bench.take_sent(second);
+    bench.cut(second);
+    let first = bench.connect_bridge(SESSION_PRESENT);
+    let mut sent = bench.take_sent(first);
+    sent.retain(|packet| matches!(packet, Packet::Publish(_)));
+    assert_eq!(sent, [missed]);
+}
+
 #[test]
 fn round_robin_continues_with_the_next_address() {
     let mut bench = bench_with_bridge(|settings| {

@@ -165,3 +165,22 @@ fn a_stored_session_at_the_second_address_is_no_subscriber() {
     ];
     judge_steps(&with_second_address(6), 6, &steps);
 }
+
+#[test]
+fn the_first_address_gets_what_was_retained_at_the_second() {
+    let steps = [
+        "stop = { broker = 'hub' }; 4",
+        "console = 'mosquitto_pub -h leaf -t up -q 2 -m m1 -r'; 1",
+    ];
+    judge_steps(&with_second_address(79), 79, &steps);
+}
+
+#[test]
+fn a_restarted_bridge_knows_that_it_was_at_its_second_address() {
+    let steps = [
+        "stop = { broker = 'hub' }; 4",
+        "console = 'mosquitto_pub -h leaf -t up -q 2 -m m1 -r'; 1",
+        "close the lab and start it; 1",
+    ];
+    judge_steps(&with_second_address(79), 79, &steps);
+}
