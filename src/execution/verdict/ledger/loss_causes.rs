@@ -15,7 +15,7 @@ impl Ledger {
     pub(super) fn add_loss_causes(&self, causes: &mut Causes) {
         let has_duplicates =
             self.anomalies.duplicates.count + self.anomalies.out_of_order.count > 0;
-        for (broker, pair) in self.pairs.iter() {
+        for (broker, pair) in &self.pairs {
             let whole_broker = SessionKey::of_whole_broker(broker);
             let is_diverged = self.is_diverged(broker);
             let has_done_harm = has_duplicates || self.has_lost_something(broker);

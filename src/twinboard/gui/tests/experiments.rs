@@ -143,7 +143,7 @@ fn readme_row(label: &str) -> (String, Vec<String>, String) {
 fn the_readmes_steps_make_the_difference_that_it_promises() {
     for label in ["Retain", "Persistent session", "Disk"] {
         let (switch, clicks, promise) = readme_row(label);
-        let [with, without] = [true, false].map(|is_on| {
+        let play = |is_on: bool| {
             let mut app = dual_board();
             if !is_on {
                 click(&mut app, &[&switch]);
@@ -152,9 +152,10 @@ fn the_readmes_steps_make_the_difference_that_it_promises() {
                 click_named(&mut app, words);
             }
             app
-        });
+        };
+        let mut with = play(true);
+        let mut without = play(false);
         assert_eq!((with.verdict_level(), without.verdict_level()), (Level::Good, Level::Warn));
-        let [mut with, mut without] = [with, without];
         if promise == "Sensor 5 loses its KO." {
             assert_eq!(tiles(&with.snapshot(), DISPLAY), "OOOOKO", "{label}");
             assert_eq!(tiles(&without.snapshot(), DISPLAY), "OOOOOO", "{label}");

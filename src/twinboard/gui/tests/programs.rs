@@ -136,8 +136,8 @@ fn was_queued_gives_way_to_the_next_change() {
     lab.act("card2_monitor", Action::Stop).click("card1_monitor", 2);
     let is_marked = |lab: &mut SimLab| {
         let snapshot = lab.snapshot();
-        let apps = [window(&snapshot, "card2_monitor"), TestApp::new(&snapshot)];
-        apps.iter().any(|app| app.painted().contains(&"was queued"))
+        let has_mark = |app: TestApp| app.painted().contains(&"was queued");
+        has_mark(window(&snapshot, "card2_monitor")) || has_mark(TestApp::new(&snapshot))
     };
     assert!(is_marked(lab.act("card2_monitor", Action::Start)));
     assert!(!is_marked(lab.click("card1_monitor", 1)));

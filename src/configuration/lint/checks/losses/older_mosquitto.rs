@@ -146,10 +146,10 @@ fn find_bugs(system: &System, found: &mut Findings) {
 
 /// Each bridge with QoS 2 would have this bug of one release, so it is reported only for its image.
 fn find_single_handshake(system: &System, link: &Link<'_>, found: &mut Findings) {
-    let Some(line) = system.rule_with_single_handshake(link) else { return };
+    let Some(number) = system.rule_with_single_handshake(link) else { return };
     let what = format!("as the receiver of bridge {}, {SINGLE_HANDSHAKE}", link.settings.name);
     let fix = "install a newer mosquitto, or give the rule QoS 1";
-    found.add(Severity::Warning, link.at(line), what, fix);
+    found.add(Severity::Warning, link.at(number), what, fix);
 }
 
 fn find_stalled_bridge(system: &System, links: &[Link<'_>], link: &Link<'_>, found: &mut Findings) {

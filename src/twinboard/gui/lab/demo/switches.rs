@@ -13,7 +13,7 @@ use crate::gui::widgets::node_switch;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum ChangedSwitch {
     OfNode(NodeName, NodeSwitch),
-    OfRule { bridge: String, original: BridgeRule, edited: BridgeRule },
+    OfRule { bridge: String, original: Box<BridgeRule>, edited: Box<BridgeRule> },
 }
 
 impl ChangedSwitch {
@@ -36,8 +36,8 @@ impl ChangedSwitch {
             {
                 changed.push(Self::OfRule {
                     bridge: bridge.clone(),
-                    original: old.clone(),
-                    edited: new.clone(),
+                    original: Box::new(old.clone()),
+                    edited: Box::new(new.clone()),
                 });
             }
         }

@@ -66,7 +66,7 @@ pub(super) fn fill(
             match list.len() {
                 0 => {}
                 1..=MAX_NAMED => {
-                    after.text += &format!(", after the {word} {}", joined(list, "and"))
+                    after.text += &format!(", after the {word} {}", joined(list, "and"));
                 }
                 count => after.text += &format!(", after {count} {word} changes"),
             }
