@@ -46,6 +46,8 @@ pub(super) struct Experiment {
     ready_at: Option<u64>,
     /// Whether that start has come.
     pub has_started: bool,
+    /// The cable that the user must mend after that start, until it is mended.
+    to_mend: Option<CableName>,
 }
 
 /// One thing that the user clicks.
@@ -114,6 +116,7 @@ impl Experiment {
             sensors: sensors.unwrap_or_default(),
             ready_at: None,
             has_started: false,
+            to_mend: None,
         }
     }
 
@@ -121,12 +124,17 @@ impl Experiment {
         let start = last_start(cx).map(|start| start.number);
         self.has_started |= self.ready_at.is_some() && start > self.ready_at;
         if self.has_started {
+            self.to_mend.take_if(|cable| cut_cables(cx).all(|cut| cut != *cable));
             return;
         }
         let is_preparation = |step: &Step| {
             matches!(step, Step::Sensor { .. } | Step::Cut(_) | Step::Node(_, Action::Stop))
         };
-        let is_ready = self.steps(cx).is_some_and(|steps| !steps.iter().any(is_preparation));
+        let steps = self.steps(cx);
+        let is_ready = steps.as_ref().is_some_and(|steps| !steps.iter().any(is_preparation));
+        if let Some([.., Step::Mend(cable)]) = steps.as_deref() {
+            self.to_mend = Some(cable.clone());
+        }
         self.ready_at =
             if is_ready { self.ready_at.or(Some(cx.entries.last_number())) } else { None };
     }
@@ -174,11 +182,7 @@ impl Experiment {
             return None;
         }
         match self.switch {
-            // The old copy comes back over the bridge.
-            NodeSwitch::Disk(_) if self.has_started => {
-                Some(cut_cables(cx).map(Step::Mend).collect())
-            }
-            _ if self.has_started => None,
+            _ if self.has_started => Some(vec![Step::Mend(self.to_mend.clone()?)]),
             NodeSwitch::Retain(_) => self.restart(cx),
             NodeSwitch::PersistentSession(_) | NodeSwitch::Qos(QoS::AtMostOnce) => self.absence(cx),
             NodeSwitch::Disk(_) => self.power_failure(cx),
@@ -270,6 +274,7 @@ impl Experiment {
             steps.push(click(owner, false)?);
         }
         steps.push(Step::PowerOffAndOn(host.name.clone()));
+        // The old copy then comes back over the bridge.
         steps.extend(bridge.map(Step::Mend));
         Some(steps)
     }

@@ -443,7 +443,7 @@ impl Lab {
             .or_else(|| {
                 self.line.mistake(snapshot, self.demos.is_open()).filter(|_| tells_mistakes)
             })
-            .or(steps)
+            .or(steps.filter(|_| !self.demos.is_open()))
             .or_else(|| self.unplaced_callout(Callouts::OnlyUrgent))
             .or_else(|| self.line.stopped(snapshot))
             .or_else(|| self.demos.notice(snapshot, &self.verdict.text))

@@ -252,6 +252,28 @@ fn a_change_that_waits_for_a_cut_bridge_is_not_marked_as_missed() {
     assert!(app.shows("Timeline of Sensor 1 on Card 2 monitor: OK"), "{:?}", app.names());
 }
 
+/// Card 2 passes these changes on only after the display is back, so they are in no queue of the display.
+#[test]
+fn a_change_that_arrives_late_is_not_marked_as_missed() {
+    let [stop, start] = ["Stop Global display on the map", "Start Global display on the map"];
+    let session = "Persistent session of Global display";
+    let mut app = dual_board();
+    click(&mut app, &[session, stop, SENSOR_1, SENSOR_1, start, session]);
+    click(&mut app, &["Cut cable *", stop, SENSOR_1, SENSOR_1, start, "Mend cable *"]);
+    app.frames(80);
+    click(&mut app, &["Timeline"]);
+    let marks = app.painted().into_iter().filter(|text| text.contains("after the missed"));
+    assert_eq!(marks.count(), 1, "{:?}", app.painted());
+}
+
+#[test]
+fn a_cut_after_the_result_is_no_step_of_the_experiment() {
+    let mut app = dual_board();
+    click(&mut app, &[DISK, "Click sensor 5 of *", "Power off Board 2", "Power on Board 2"]);
+    click(&mut app, &["Close the note about lost states", "Cut cable *"]);
+    assert_eq!(named_clicks(&app), None);
+}
+
 /// Whether the screen tells of a loss, a miss or a duplicate, apart from the timeline.
 fn has_result(app: &TestApp) -> bool {
     let texts = app.names().into_iter().filter(|name| !name.starts_with("Timeline of"));

@@ -26,6 +26,12 @@ pub(super) fn fill(
     let gaps: Vec<_> = shown.windows(2).map(|pair| pair[0].to..pair[1].from).collect();
     let last_gap = gaps.iter().rposition(|gap| !gap.is_empty());
     let queued = snapshot.lab.history.queued(&tile.viewer.name, &tile.shown.name);
+    // The states that the tile has got when its sensor had another one already.
+    let is_late = |span: &&Span| {
+        let real = truth[..truth.partition_point(|real| real.from <= span.from)].last();
+        real.is_some_and(|real| real.text != span.text)
+    };
+    let late: Vec<_> = shown.iter().filter(is_late).cloned().collect();
     let mut shown = shown.into_iter();
     let mut all = Vec::from_iter(shown.next());
     for (index, (gap, mut after)) in gaps.iter().zip(shown).enumerate() {
@@ -46,13 +52,19 @@ pub(super) fn fill(
             brought.map(|it| words(&it.what)).skip_while(|it| *it == before.text).peekable();
         // A message that is still on its way may bring a change of the last gap.
         let is_decided = has_misses && !(is_waiting && last_gap == Some(index));
+        let has_come_late = |change: &Span| {
+            let mut after_gap = late.iter().filter(|span| span.from >= gap.end);
+            after_gap.any(|span| {
+                span.text == change.text && next_stop.is_none_or(|stop| span.from < stop)
+            })
+        };
         let (mut came, mut missed) = (Vec::new(), Vec::new());
         for (number, change) in changes.iter().enumerate() {
             let to = changes.get(number + 1).map_or(gap.end, |next| next.from);
             let SpanKind::State(state, _) = change.kind else { continue };
             let (kind, word, list) = if brought.next_if_eq(&change.text).is_some() {
                 (SpanKind::Queued(state), "queued", &mut came)
-            } else if is_decided && number + 1 < changes.len() {
+            } else if is_decided && number + 1 < changes.len() && !has_come_late(change) {
                 (SpanKind::Doubtful, "missed", &mut missed)
             } else {
                 // A retained message may bring the last one.
