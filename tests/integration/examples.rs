@@ -345,6 +345,30 @@ fn a_reset_leaves_the_place_only_to_a_client_that_is_connected() {
     world.end();
 }
 
+#[test]
+fn an_example_that_has_outlasted_a_reset_misses_nothing_after_its_end() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    let name = NodeName::new(CARD2);
+    let example = take_over(&mut world, CARD2);
+    world.wait_until_agreed();
+    world.execute_ok(system::Command::FreshStart);
+    example.wait_for("Offline");
+    world.wait_until("it is back", |now| now.successor(&name).is_some());
+    world.set(CARD1, 2, false);
+    world.wait_until_shows(DISPLAY, 2, false);
+    assert_green(&mut world);
+    assert!(received(world.snapshot(), CARD2) > 0);
+
+    drop(example);
+    world.wait_until("it has left", |now| now.successor(&name).is_none());
+    act(&mut world, CARD2, Action::Start);
+    world.set(CARD1, 1, false);
+    world.wait_until_shows(DISPLAY, 1, false);
+    assert_green(&mut world);
+    world.end();
+}
+
 /// Stops the card 2 monitor, and connects a client with its id that subscribes to card 1.
 fn client_as_card_2(world: &mut World) -> Client {
     act(world, CARD2, Action::Stop);

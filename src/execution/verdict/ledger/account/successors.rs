@@ -19,7 +19,10 @@ impl Ledger {
     ) {
         let Some(connection) = self.protocol.tracker.connection(number).cloned() else { return };
         let identity = Identity::Program(program.clone());
-        let Some(id) = self.book.subscribers.find(&identity) else { return };
+        let name = SubscriberName::Program(program.clone());
+        // After a reset, the built-in program may never have connected.
+        let id =
+            self.book.subscribers.find_or_add(identity.clone(), name.clone(), &connection.session);
 
         // While both ran, or before its CONNACK, the client may have subscribed under its own name.
         let as_client = Identity::Session(SessionKey::clone(&connection.session));
@@ -33,7 +36,6 @@ impl Ledger {
             self.keep_interests(id, |_| false);
         }
         let was_built_in = !self.had_successor(id, program);
-        let name = SubscriberName::Program(program.clone());
         self.book.subscribers.attach(id, identity, name, &connection);
         // The built-in program has taken a QoS 2 message at its PUBLISH. The PUBREL adds no receipt.
         if was_built_in && let Some(subscriber) = self.book.subscribers.get_mut(id) {
