@@ -226,10 +226,17 @@ impl<'a> Cards<'a> {
             (&monitor, NodeSwitch::PersistentSession(false), NodeSwitch::PersistentSession(true)),
             (&broker, NodeSwitch::Disk(false), NodeSwitch::Disk(true)),
         ];
-        let (node, _, on) = switches.into_iter().find(|(node, off, on)| {
-            let positions = snapshot.system.find(node).map(NodeSwitch::all_of).unwrap_or_default();
-            !tried.contains(off) && positions.contains(on)
-        })?;
+        let has = |node: &NodeName, position: &NodeSwitch| {
+            snapshot.system.find(node).is_some_and(|it| NodeSwitch::all_of(it).contains(position))
+        };
+        let (node, _, on) =
+            *switches.iter().find(|(node, off, on)| !tried.contains(off) && has(node, on))?;
+        if let Some((node, off, _)) =
+            switches.iter().find(|(node, off, _)| tried.contains(off) && has(node, off))
+        {
+            let name = names::part(&snapshot.system, node.as_str());
+            return Some(format!("Switch \"{}\" on again on {name}.", node_switch::label(*off)));
+        }
         let name = names::part(&snapshot.system, node.as_str());
         Some(format!(
             "To see what \"{}\" saves, switch it off on {name}, here on the map.",

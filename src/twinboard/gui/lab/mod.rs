@@ -290,7 +290,7 @@ impl Lab {
         }
         if let Some(dialog) = &mut self.why_restore {
             let losses = self.line.known_losses.undismissed(cx);
-            dialog.follow(cx, losses, self.line.dismissed_account.rest(cx));
+            dialog.follow(cx, &losses, self.line.dismissed_account.rest(cx));
             let stays_open = dialog.show(ui);
             if !stays_open {
                 self.why_restore = None;

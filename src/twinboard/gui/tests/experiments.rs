@@ -358,6 +358,13 @@ fn why_begins_with_the_real_loss_and_names_no_other() {
     };
     assert!(top("Sensor 5 has lost its KO. Card 2 monitor published") < top("Source: "));
     assert!(!app.shows_part("Without ") && !app.shows_part("simulated"));
+
+    // The start has lost that state, even if the user has closed the note about it.
+    app.press(Key::Escape);
+    click(&mut app, &["Close the note about lost states"]);
+    app.expect(&["Next: Switch \"Retain\" on again on Card 2 monitor."]);
+    click(&mut app, &["Why?"]);
+    assert!(app.shows_part("Sensor 5 has lost its KO.") && !app.shows_part("simulated"));
 }
 
 #[test]
@@ -366,7 +373,6 @@ fn nothing_of_the_earlier_run_stays_after_a_reset() {
     click(&mut app, &[SENSOR_1, RETAIN, "Restart Card 2 monitor on the map"]);
     app.choose("Reset*");
     app.frames(20);
-    click(&mut app, &["Close the confirmation"]);
     click(&mut app, &["Cut cable *"]);
     app.frames(60);
     assert!(!app.shows_part("\"Retain\"") && app.find("Delete that message").is_none());

@@ -55,14 +55,16 @@ fn a_clean_bridge_has_no_queue_and_fetches_the_retained_message() {
 
 #[test]
 fn without_persistence_no_disk_is_named() {
-    let mut app = why(fail_board2(&mut changed("persistence true", "persistence false")));
+    let app = why(fail_board2(&mut changed("persistence true", "persistence false")));
     app.expect(&[
         "Card 2 monitor has sensor 4 OK, sensor 5 OK, sensor 6 OK. Source: Default",
         "had no persistence",
     ]);
-    // The table comes only when the user has closed the real loss.
-    app.press(Key::Escape);
-    app.click_all(&["Close the note about lost states", "Menu", "What restores the state?"]);
+    assert!(!app.shows_part("Board 2's disk") && !app.shows_part("Without "));
+
+    // The table comes only if no state was really lost.
+    let mut lab = changed("persistence true", "persistence false");
+    let app = why(lab.power("board2", false).power("board2", true));
     app.expect(&[
         "The simulated restart loses sensors 4, 5, 6 even without a change.",
         "Without the brokers' disks: nothing more lost.",

@@ -14,11 +14,12 @@ use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::loss_text;
 use twinboard_execution::world::reading::lost_states::LostState;
-use twinboard_execution::world::reading::recovery::Recovery;
+use twinboard_execution::world::reading::recovery::{Recovery, Source};
 use twinboard_messaging::text::{counted, joined};
 
 use self::table::Table;
 use crate::gui::context::clock::Clock;
+use crate::gui::context::view::ViewContext;
 use crate::gui::style::theme;
 use crate::gui::texts::account_text;
 use crate::gui::texts::{names, restore_text};
@@ -79,20 +80,22 @@ impl WhyRestore {
     }
 
     /// Reads what has come back so far. `losses` and `account` lack the results that the user has closed.
-    pub(crate) fn follow(
-        &mut self,
-        snapshot: &Snapshot,
-        losses: Vec<&LostState>,
-        mut account: Account,
-    ) {
+    pub(crate) fn follow(&mut self, cx: &ViewContext, losses: &[&LostState], mut account: Account) {
+        let snapshot: &Snapshot = cx;
         let Some(recovery) = &mut self.recovery else { return };
         recovery.follow(snapshot);
         self.cards = rows::cards(&snapshot.system, recovery);
         self.remark = restore_text::remark(snapshot, recovery);
         let system = &snapshot.system;
         self.differences = restore_text::differences(system, recovery);
+        // A loss of this very start is told even if the user has closed it.
+        let is_of_start = |loss: &LostState| {
+            let mut tiles = recovery.tiles().filter(|tile| tile.source != Source::Memory);
+            tiles.any(|tile| tile.program == loss.program && tile.sensor.name == loss.sensor)
+        };
+        let told = cx.lost_states().iter().filter(|it| losses.contains(it) || is_of_start(it));
         self.losses =
-            loss_text::sentences_about(snapshot, losses, |part| names::part(system, part));
+            loss_text::sentences_about(snapshot, told.collect(), |part| names::part(system, part));
         // An earlier miss has nothing to do with this start.
         let failure = commands_of_restart(snapshot, system, recovery.starts.last.number);
         let first =
