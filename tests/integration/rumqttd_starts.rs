@@ -7,8 +7,9 @@ use twinboard::cable::CableCommand;
 use twinboard::conf::Folder;
 use twinboard::mqtt::QoS;
 use twinboard::system::{Action, CableName, Command, HostName, System};
+use twinboard::world::Snapshot;
 use twinboard::world::snapshot::BridgeState;
-use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::verdict::account::{Miss, Outcome, Reason};
 
 use crate::common::client::Client;
 use crate::common::ledger::{Random, seeded_rounds};
@@ -129,6 +130,38 @@ fn a_second_start_brings_no_old_retained_message_from_mosquitto() {
     for engines in [["rumqttd", "board1=mosquitto"], ["rumqttd", "board2=mosquitto"]] {
         for boards in DIRECTIONS {
             check_second_start(&engines, boards, RULES);
+        }
+    }
+}
+
+/// The bridge resumes its session, so no packet of the second start shows a subscription.
+#[test]
+#[ignore = "needs mosquitto"]
+fn a_loss_in_a_cut_has_the_same_cause_after_a_second_start() {
+    for engine in ["native", "rumqttd", "mosquitto"] {
+        let data = tempfile::tempdir().expect("a folder");
+        let system = with_lines(&[engine, "board1=mosquitto"], RULES).expect("a system");
+        for start in ["first", "second"] {
+            let mut world = World::of(live::start(system.clone(), data.path()));
+            world.wait_until_connected();
+            let mut writer = subscriber(&world, "board1", "writer");
+            publish_many(&mut writer, &format!("n/{start}"), 1, "end", QoS::ExactlyOnce, true);
+            topics_until_end(&mut subscriber(&world, "board2", &format!("n/{start}/#")));
+            let mut reader = subscriber(&world, "board2", "n/cut/#");
+            cut(&mut world);
+            publish_many(&mut writer, "n/cut/lost", 1, "1", QoS::AtMostOnce, false);
+            publish_many(&mut writer, "n/cut/kept", 1, "end", QoS::ExactlyOnce, false);
+            let cable = CableName::new(BRIDGE);
+            at_rest(&mut world, Command::Cable { cable, command: CableCommand::Mend });
+            assert!(topics_until_end(&mut reader).is_empty(), "{engine}, {start}");
+            let causes = |snapshot: &Snapshot| {
+                let missed = snapshot.lab.account.exceptions(&[Outcome::Missed]);
+                Vec::from_iter(missed.iter().map(|(_, it)| (it.cause.reason, it.messages)))
+            };
+            world.wait_until("the loss has a cause", |snapshot| !causes(snapshot).is_empty());
+            let expected = [(Reason::Miss(Miss::Qos0Offline), 1)];
+            assert_eq!(causes(world.snapshot()), expected, "{engine}, {start}");
+            world.end();
         }
     }
 }

@@ -2,7 +2,7 @@
 //! UNSUBSCRIBE. While a request waits for its answer, a broker may deliver them, but need not.
 
 use twinboard_messaging::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
-use twinboard_messaging::mqtt::{Filter, QoS};
+use twinboard_messaging::mqtt::{Direction, Filter, QoS};
 
 use super::message::Message;
 use super::session::Subscription;
@@ -60,6 +60,20 @@ impl Ledger {
                 &filter,
                 existing.unwrap_or(Subscription { options, since: None }),
             );
+        }
+    }
+
+    /// A bridge may subscribe only to what its session lacks. So a session from before the trace
+    /// that its broker has not listed is taken to have the filters of the rules. Nothing is owed.
+    pub(super) fn assume_filters(&mut self, remote: &SessionKey, local: &SessionKey, at: u64) {
+        let session = self.session(remote);
+        let is_unknown = !session.seen_from_start && session.subscriptions.is_empty();
+        let Some(bridge) = self.bridges.local(local).filter(|_| is_unknown) else { return };
+        for (_, rule) in bridge.rules.clone().subscribing(Direction::In) {
+            let filter = rule.filter(Direction::In);
+            let options = SubscribeOptions { no_local: true, ..rule.qos().into() };
+            self.session(remote).add_subscription(filter, options, at);
+            self.brokers.set_subscription(remote, filter, Subscription { options, since: None });
         }
     }
 
