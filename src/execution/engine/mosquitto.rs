@@ -143,8 +143,9 @@ impl SavedState {
     /// Reads the file in this state folder. One that cannot be read counts as empty.
     pub(crate) fn read(state: &Path) -> Self {
         let conf = std::fs::read_to_string(state.join(CONF_FILE)).unwrap_or_default();
-        let named = conf.lines().rev().find_map(|it| it.trim().strip_prefix("persistence_file"));
-        let file = state.join(named.map_or("mosquitto.db", str::trim));
+        let conf = Document::without_marks(&conf);
+        let named = conf.all("persistence_file").last();
+        let file = state.join(named.map_or("mosquitto.db", |entry| entry.text()));
         Self(std::fs::read(file).unwrap_or_default())
     }
 

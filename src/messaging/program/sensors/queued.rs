@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::program::sensor::QueuedChange;
 
-/// What the queued messages of the present connection have said.
+/// What the queued messages have said since the last fence.
 #[derive(Debug, Clone, Default)]
 pub(super) struct QueuedValues {
     /// How many values have come.
