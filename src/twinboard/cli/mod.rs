@@ -96,6 +96,9 @@ const DATA: &str = "TWINBOARD_DATA";
 const PORTS: &str = "TWINBOARD_PORTS";
 const ONE_WINDOW: &str = "TWINBOARD_ONE_WINDOW";
 
+/// Tells the dual board which part of the plan for a class the user has chosen in the last window.
+const PART_OF_PLAN: &str = "TWINBOARD_PART_OF_PLAN";
+
 /// Leaves out warnings that do not concern users. On Wayland, for example, each window warns that
 /// one of two ways to the clipboard is missing.
 const DEFAULT_LOG_FILTER: &str = "warn,winit=error,chitchat=off,xkbcommon_dl=off,sctk_adwaita=off,\

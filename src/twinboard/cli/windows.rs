@@ -45,7 +45,9 @@ use super::data::keeper::Keeper;
 use super::data::{DataRoot, drafts};
 use super::process::{output, signals};
 use super::script::trace_files::{TraceFiles, TraceSink};
-use super::{DATA, ERROR_WINDOW, ONE_WINDOW, PORTS, Ports, ScenarioArgs, open, recent};
+use super::{
+    DATA, ERROR_WINDOW, ONE_WINDOW, PART_OF_PLAN, PORTS, Ports, ScenarioArgs, open, recent,
+};
 use crate::cli::open::{Opened, Purpose, Scenario};
 use crate::gui;
 use crate::gui::DataKeeper;
@@ -105,12 +107,12 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     let (lab, options) = windows.start(folder, root, open::program_path()?, offset, changed)?;
     let RunningWorld { snapshots, requests, .. } = &lab.world;
     signals::on_stop(quit(requests))?;
-    let private = gui::PrivateOptions { only: None, data_keeper: Some(lab.keeper.clone()) };
+    let private = lab.private_options(std::env::vars_os());
     let shown = gui::open_with(options, private, snapshots.clone(), requests.clone(), ready);
     let keeper = Arc::clone(&lab.keeper);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &keeper.engines_for(&next), &windows.variables()),
+        Some(next) => open_next(&next, &keeper.engines_for(&next.choice), &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
 }
@@ -123,6 +125,19 @@ struct RunningLab {
 }
 
 impl RunningLab {
+    /// The private options of its windows, in a process with these environment variables.
+    fn private_options(
+        &self,
+        mut variables: impl Iterator<Item = (OsString, OsString)>,
+    ) -> gui::PrivateOptions {
+        let part = variables.find(|(name, _)| name == PART_OF_PLAN);
+        gui::PrivateOptions {
+            only: None,
+            data_keeper: Some(self.keeper.clone()),
+            part_of_plan: part.and_then(|(_, part)| gui::PlanPart::named(part.to_str()?)),
+        }
+    }
+
     /// Stops the system and releases its data, which the next scenario may need.
     fn end(self) {
         self.world.end();
@@ -243,9 +258,9 @@ pub(super) fn ask_and_restart(
         correction.offer(open::scenarios(root));
         let status = match gui::correct(&folder.name, correction)? {
             Some(gui::AfterCorrection::Start) => start_again(program)?,
-            Some(gui::AfterCorrection::OpenAnother(next, engine)) => {
+            Some(gui::AfterCorrection::OpenAnother(choice, engine)) => {
                 let engine = engine.map(|engine| EngineOverride { board: None, engine });
-                open_next(&next, engine.as_slice(), variables)?
+                open_next(&gui::Next { choice, part_of_plan: None }, engine.as_slice(), variables)?
             }
             None => ExitCode::FAILURE,
         };
@@ -263,15 +278,22 @@ pub(super) fn ask_and_restart(
 
 /// Starts the program again with the scenario or lesson that the user has chosen in a window.
 fn open_next(
-    next: &gui::Choice,
+    next: &gui::Next,
     engines: &[EngineOverride],
     variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<ExitCode> {
     let mut program = process::Command::new(open::program_path()?);
-    program.env(ERROR_WINDOW, "1").env(gui::THEME, format!("{:?}", next.theme));
-    program.envs(variables.iter().cloned());
-    program.args(next_arguments(next, engines));
+    program.envs(next_variables(next)).envs(variables.iter().cloned());
+    program.args(next_arguments(&next.choice, engines));
     start_again(program)
+}
+
+/// The environment variables for what the user has chosen. They replace those of an earlier choice.
+fn next_variables(next: &gui::Next) -> [(OsString, OsString); 3] {
+    let theme = format!("{:?}", next.choice.theme);
+    let part = next.part_of_plan.map(|part| format!("{part:?}")).unwrap_or_default();
+    [(ERROR_WINDOW, "1".to_owned()), (gui::THEME, theme), (PART_OF_PLAN, part)]
+        .map(|(name, value)| (name.into(), value.into()))
 }
 
 /// The command line that opens a choice.
@@ -437,13 +459,13 @@ fn show_simulated(
     let variables = one_window_variable(options.one_window);
     let keeper = keeper.map(Arc::new);
     let data_keeper = keeper.clone().map(|keeper| keeper as Arc<dyn DataKeeper>);
-    let private = gui::PrivateOptions { only: None, data_keeper };
+    let private = gui::PrivateOptions { data_keeper, ..gui::PrivateOptions::default() };
     let shown =
         gui::open_with(options, private, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
         Some(next) => {
-            let engines = keeper.map(|keeper| keeper.engines_for(&next)).unwrap_or_default();
+            let engines = keeper.map(|keeper| keeper.engines_for(&next.choice)).unwrap_or_default();
             open_next(&next, &engines, variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),

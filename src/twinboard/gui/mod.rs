@@ -54,6 +54,8 @@ pub use self::app::start::{ask_for_brokers, show_error};
 pub(crate) use self::app::test_app::TestApp;
 pub use self::app::web_page::{Browser, Files, Page};
 pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
+#[cfg(feature = "live")]
+pub(crate) use self::dialogs::chooser::{Next, PlanPart};
 #[cfg(not(target_arch = "wasm32"))]
 pub use crate::compat::windows::run;
 #[cfg(feature = "live")]

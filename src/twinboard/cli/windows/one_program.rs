@@ -70,7 +70,7 @@ fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Re
     let start = Start { args, system, data, offset, changed, reads_input, has_window: true };
     start.run(|live, _| {
         let only = Some((name.clone(), window));
-        let private = gui::PrivateOptions { only, data_keeper: None };
+        let private = gui::PrivateOptions { only, ..gui::PrivateOptions::default() };
         gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)
             .map_err(|error| display_error(&error))?;
         Ok(())

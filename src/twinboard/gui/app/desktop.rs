@@ -20,6 +20,7 @@ use super::App;
 use super::feed::Feed;
 use super::platform::{self, Platform};
 use super::screen::{DisplayError, display_available};
+use crate::gui::dialogs::chooser::{Next, PlanPart};
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
@@ -55,6 +56,8 @@ pub(crate) struct PrivateOptions {
     /// The program whose window takes the place of the Lab. No other window opens then.
     pub only: Option<(NodeName, Window)>,
     pub data_keeper: Option<Arc<dyn DataKeeper>>,
+    /// The part of the plan for a class with whose hints the Lab begins.
+    pub part_of_plan: Option<PlanPart>,
 }
 
 /// Wakes the windows after a snapshot was sent. It is cheap, and any thread may have a clone.
@@ -85,25 +88,26 @@ pub(crate) fn open(
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
-    open_with(options, PrivateOptions::default(), snapshots, requests, on_ready)
+    let next = open_with(options, PrivateOptions::default(), snapshots, requests, on_ready)?;
+    Ok(next.map(|next| next.choice))
 }
 
 /// As [`open`], with the options that are private to this crate.
 pub(crate) fn open_with(
     options: Options,
-    PrivateOptions { only, data_keeper }: PrivateOptions,
+    private: PrivateOptions,
     snapshots: Receiver<Arc<Snapshot>>,
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
-) -> Result<Option<Choice>, DisplayError> {
+) -> Result<Option<Next>, DisplayError> {
     display_available()?;
     let title = options.title.clone();
     let one_window = options.one_window;
-    let chosen: Arc<OnceLock<Choice>> = Arc::default();
+    let chosen: Arc<OnceLock<Next>> = Arc::default();
     let next = Arc::clone(&chosen);
     let platform = &Platform::find();
     let points = |(width, height): (u16, u16)| [f32::from(width), f32::from(height)];
-    let (title, size, min_size) = match &only {
+    let (title, size, min_size) = match &private.only {
         Some((_, window)) => (title, points(window.size), points(window.least)),
         // The Lab gets its size with the first snapshot. A desktop would maximize a window that opens too large.
         None => (format!("Twinboard - {title}"), [480.0, 300.0], [320.0, 200.0]),
@@ -121,7 +125,7 @@ pub(crate) fn open_with(
         dithering: false,
         ..eframe::NativeOptions::default()
     };
-    if only.is_none() {
+    if private.only.is_none() {
         platform.size_lab(&mut native_options.viewport);
     }
     let has_opened = &Cell::new(false);
@@ -134,10 +138,9 @@ pub(crate) fn open_with(
         }
         let mut app =
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
-        app.only_program = only.map(|(name, _)| name);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
         let title = options.title.clone();
-        app.take_options(options, data_keeper, next);
+        app.take_options(options, private, next);
         Ok(Box::new(DesktopApp { app, platform, title, window_title: String::new() }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
@@ -153,9 +156,11 @@ impl App {
     pub(super) fn take_options(
         &mut self,
         options: Options,
-        data_keeper: Option<Arc<dyn DataKeeper>>,
-        next: Arc<OnceLock<Choice>>,
+        PrivateOptions { only, data_keeper, part_of_plan }: PrivateOptions,
+        next: Arc<OnceLock<Next>>,
     ) {
+        self.only_program = only.map(|(name, _)| name);
+        self.lab.begin_plan(part_of_plan);
         if let Some(source) = options.source {
             self.edit_rules(source);
             self.lab.editor.set_data_keeper(data_keeper);

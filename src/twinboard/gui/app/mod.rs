@@ -51,7 +51,7 @@ use super::boards::keys;
 use super::boards::open_windows::Windows;
 use super::boards::program_window::ProgramWindow;
 use super::context::outbox::{AppRequest, Outbox};
-use super::dialogs::chooser::{Choice, Scenarios};
+use super::dialogs::chooser::{Next, Scenarios};
 use super::editor::Source;
 use super::lab::{FrameContext, Lab, LabRequest};
 use super::style::theme;
@@ -91,7 +91,7 @@ pub(crate) struct App {
     /// The theme of the last frame.
     theme: Option<egui::Theme>,
     /// Gets the scenario that the user wants to open next.
-    next: Arc<OnceLock<Choice>>,
+    next: Arc<OnceLock<Next>>,
 }
 
 impl App {
@@ -127,7 +127,7 @@ impl App {
     }
 
     /// Lets the user open one of these scenarios. `next` gets the choice, and all windows close.
-    pub(crate) fn offer(&mut self, scenarios: Scenarios, next: Arc<OnceLock<Choice>>) {
+    pub(crate) fn offer(&mut self, scenarios: Scenarios, next: Arc<OnceLock<Next>>) {
         self.lab.offer(scenarios);
         self.next = next;
     }
@@ -220,9 +220,9 @@ impl App {
             Some(LabRequest::Arrange) => {
                 self.geometries.arrange(ui.ctx(), &cx, &self.feed.windows());
             }
-            Some(LabRequest::Open(choice)) if self.may_quit() => {
+            Some(LabRequest::Open(next)) if self.may_quit() => {
                 // The first choice stands: the windows are closing already.
-                self.next.get_or_init(|| choice);
+                self.next.get_or_init(|| next);
                 self.quit();
             }
             Some(LabRequest::Open(_)) | None => {}

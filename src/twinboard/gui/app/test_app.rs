@@ -23,10 +23,9 @@ use super::arrangement::Screen;
 use super::{App, show_window};
 use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::outbox::AppRequest;
-use crate::gui::editor::DataKeeper;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::job::Runner;
-use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
+use crate::gui::{Next, Options, PrivateOptions, Scenarios, Source, fixtures};
 
 pub(crate) const PHONE: Vec2 = vec2(390.0, 844.0);
 pub(crate) const LAPTOP: Vec2 = vec2(1366.0, 768.0);
@@ -104,12 +103,11 @@ impl TestApp {
     /// The Lab as the command line opens it. The cell gets the scenario that the user opens next.
     pub(crate) fn opened(
         options: Options,
-        data_keeper: Arc<dyn DataKeeper>,
+        private: PrivateOptions,
         snapshot: &Snapshot,
-    ) -> (Self, Arc<OnceLock<Choice>>) {
+    ) -> (Self, Arc<OnceLock<Next>>) {
         let next = Arc::default();
-        let prepare =
-            |app: &mut App| app.take_options(options, Some(data_keeper), Arc::clone(&next));
+        let prepare = |app: &mut App| app.take_options(options, private, Arc::clone(&next));
         let app = Self::build(snapshot, DESKTOP, None, prepare, App::show);
         // A user does not wait for the editor's simulations either.
         Runner::Frames(Duration::ZERO).install(&app.harness.ctx);
@@ -179,7 +177,7 @@ impl TestApp {
     }
 
     /// Offers these scenarios. The result gets the one that the user opens.
-    pub(crate) fn offer(&mut self, scenarios: Scenarios) -> Arc<OnceLock<Choice>> {
+    pub(crate) fn offer(&mut self, scenarios: Scenarios) -> Arc<OnceLock<Next>> {
         let next = Arc::default();
         self.harness.state_mut().offer(scenarios, Arc::clone(&next));
         self.frames(2);

@@ -27,7 +27,7 @@ use twinboard_execution::world::request::{MAX_WAITING_REQUESTS, Request};
 use twinboard_execution::world::snapshot_sender::SnapshotSender;
 
 use super::App;
-use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
+use crate::gui::dialogs::chooser::{Mode, Next, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::editor::{Disk, Source};
@@ -94,7 +94,7 @@ pub struct Page {
     last_request: Option<Request>,
     snapshots: SnapshotSender,
     /// Gets what the user wants to open next.
-    next: Arc<OnceLock<Choice>>,
+    next: Arc<OnceLock<Next>>,
     /// When the last frame was, in seconds.
     last_frame: Option<f64>,
     /// How many edits there were, and the zoom, when the page was last saved.
@@ -327,7 +327,7 @@ impl Page {
     /// user must first answer a question about the files.
     fn take_next_run(&mut self) -> Option<Result<(RunSpec, Drafts), String>> {
         let dropped = self.take_dropped();
-        let choice = self.next.get().cloned();
+        let choice = self.next.get().map(|next| next.choice.clone());
         if dropped.is_none() && choice.is_none() {
             return None;
         }
@@ -374,11 +374,15 @@ impl Page {
         let Some(next) = self.take_next_run() else { return };
         let lessons_done = self.app.lessons_done().to_vec();
         let address = self.controller.page.clone();
+        let part_of_plan = self.next.get().and_then(|next| next.part_of_plan);
         let open = |(spec, drafts)| {
             Self::open(ctx, storage, spec, drafts, lessons_done, self.browser, &address)
         };
         match next.and_then(open) {
-            Ok(page) => *self = page,
+            Ok(page) => {
+                *self = page;
+                self.app.lab.begin_plan(part_of_plan);
+            }
             Err(why) => self.app.show_error(why),
         }
     }
@@ -512,6 +516,10 @@ mod tests {
             self.harness.state_mut().controller.snapshot()
         }
 
+        fn shows(&self, text: &str) -> bool {
+            self.harness.query_all_by_label_contains(text).next().is_some()
+        }
+
         fn click(&mut self, name: &str) {
             self.buttons(name, true);
         }
@@ -573,6 +581,16 @@ mod tests {
     }
 
     #[test]
+    fn the_last_step_of_the_plan_opens_from_a_lesson_with_its_hint() {
+        let mut page = TestPage::open("http://localhost/");
+        for step in [3, 4] {
+            page.click("Lessons");
+            page.click(&format!("Step {step} of the plan"));
+        }
+        assert!(page.shows("To see what \"Retain\" saves"));
+    }
+
+    #[test]
     fn dropped_conf_files_become_a_system() {
         let mut page = TestPage::open("http://localhost/");
         let bridge = "connection link\naddress hub.example.org\ntopic a out\n";
@@ -581,9 +599,7 @@ mod tests {
         assert_eq!(snapshot.system.name, "site");
         assert_eq!(snapshot.hosts.len(), 2);
         page.drop_files(&[("notes.txt", "nothing")]);
-        assert!(
-            page.harness.query_all_by_label_contains("no .conf file of a broker").next().is_some()
-        );
+        assert!(page.shows("no .conf file of a broker"));
         page.drop_files(&[
             ("edge.conf", bridge),
             ("one.conf", "listener 1883"),

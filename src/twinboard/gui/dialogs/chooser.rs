@@ -47,6 +47,13 @@ pub struct Choice {
     pub theme: ThemePreference,
 }
 
+/// A [`Choice`], with what its released type has no field for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Next {
+    pub choice: Choice,
+    pub part_of_plan: Option<PlanPart>,
+}
+
 /// How something is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Mode {
@@ -77,7 +84,8 @@ pub(crate) struct Chooser {
     pub offers_engines: bool,
     /// The engine that belongs to the last [`Choice`], whose released type has no field for it.
     pub chosen_engine: Option<Engine>,
-    /// What the user has chosen to do on the dual board, until the Lab has taken it for its hints.
+    /// What the user has chosen to do on the dual board, until the Lab has taken it for its hints,
+    /// or for the [`Next`] system.
     pub part_of_plan: Option<PlanPart>,
 }
 
@@ -86,6 +94,14 @@ pub(crate) struct Chooser {
 pub(crate) enum PlanPart {
     Basics,
     Switches,
+}
+
+impl PlanPart {
+    /// The part whose `Debug` text is `name`.
+    #[cfg(feature = "live")]
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        [Self::Basics, Self::Switches].into_iter().find(|part| format!("{part:?}") == name)
+    }
 }
 
 impl Chooser {

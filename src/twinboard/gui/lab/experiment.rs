@@ -15,6 +15,7 @@ use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use super::Lab;
+use super::changed_switch::ChangedSwitch;
 use super::notice::Notice;
 use super::notice_line::Action as NoticeAction;
 use crate::gui::context::view::ViewContext;
@@ -66,14 +67,14 @@ impl Lab {
     pub(super) fn follow_experiment(&mut self, cx: &ViewContext) {
         let before = self.experiments.before.replace(Arc::clone(cx.snapshot()));
         if let Some(before) = before.filter(|it| !Arc::ptr_eq(&it.system, &cx.system)) {
-            let switched = switched(&before.system, &cx.system);
+            let switched = ChangedSwitch::all(&before.system, &cx.system);
             if !switched.is_empty() || has_other_rules(&before.system, &cx.system) {
                 self.line.known_losses.close_all(&before);
                 self.line.dismissed_account.dismiss(&before);
                 self.fates.close_delivered();
                 self.experiments.current = None;
             }
-            if let [(node, switch)] = &switched[..]
+            if let [ChangedSwitch::OfNode(node, switch)] = &switched[..]
                 && !switch.is_on()
             {
                 self.experiments.tried.push(*switch);
@@ -86,18 +87,7 @@ impl Lab {
     }
 }
 
-/// The switches that have another position in `new`.
-fn switched(old: &System, new: &System) -> Vec<(NodeName, NodeSwitch)> {
-    let mut all = Vec::new();
-    for node in new.hosts.iter().flat_map(|host| &host.nodes) {
-        let Some(before) = old.find(&node.name).map(NodeSwitch::all_of) else { continue };
-        let changed = NodeSwitch::all_of(node).into_iter().filter(|it| !before.contains(it));
-        all.extend(changed.map(|switch| (node.name.clone(), switch)));
-    }
-    all
-}
-
-/// Whether a bridge that both systems have has other rules in `new`.
+/// Whether a bridge that both systems have has other rules in `new`, also added or removed ones.
 fn has_other_rules(old: &System, new: &System) -> bool {
     let mut bridges = new.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
     bridges.any(|bridge| {

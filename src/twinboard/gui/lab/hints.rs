@@ -9,6 +9,7 @@ use twinboard_configuration::system::{Action as NodeAction, NodeName};
 use twinboard_execution::trace::Event;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView};
+use twinboard_messaging::cable::fault::Hold;
 use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::program::Origin;
 use twinboard_messaging::program::state::PUBLISHED;
@@ -29,7 +30,9 @@ pub(crate) struct Hints {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
     pub(super) are_done: bool,
     /// The hints before it were followed. A restart or a reset would hide that.
-    pub(super) stage: Stage,
+    stage: Stage,
+    /// Whether the user has asked for the hints, by a step of the plan for a class.
+    pub(super) are_requested: bool,
     /// The text of the hint that is due.
     pub(super) next: Option<String>,
     /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
@@ -138,6 +141,7 @@ impl Hints {
     /// Gives the hints again, from this stage on.
     pub(super) fn begin_at(&mut self, stage: Stage) {
         self.are_done = false;
+        self.are_requested = true;
         self.stage = stage;
     }
 
@@ -342,9 +346,13 @@ fn message_hint(snapshot: &Snapshot, has_windows: bool) -> MessageHint {
 /// The hint to cut a bridge, or to mend it. `again` says how to cause another message meanwhile. `None` without bridges,
 /// and once one was mended.
 fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
-    let mut events = snapshot.trace.iter().map(|entry| &entry.event);
-    let is_mended =
-        events.any(|event| matches!(event, Event::Cable { command: CableCommand::Mend, .. }));
+    // In slow motion, *Mend* clears the other faults one by one.
+    let slow_motion = FaultKind::from(Hold::SLOW_MOTION).name();
+    let is_mended = snapshot.trace.iter().any(|entry| match &entry.event {
+        Event::Cable { command: CableCommand::Clear(fault), .. } => fault != slow_motion,
+        Event::Cable { command, .. } => *command == CableCommand::Mend,
+        _ => false,
+    });
     let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
     if !has_bridges(snapshot) || is_mended {
         return None;

@@ -5,6 +5,7 @@
 
 mod account;
 mod bridge_buttons;
+mod changed_switch;
 mod demo;
 mod details;
 mod earlier_work;
@@ -48,7 +49,7 @@ use self::testing::Testing;
 use self::verdict::Verdict;
 use super::context::outbox::Outbox;
 use super::context::truth;
-use super::dialogs::chooser::{Choice, Chooser, PlanPart};
+use super::dialogs::chooser::{Choice, Chooser, Next, PlanPart};
 use super::dialogs::consent;
 use super::dialogs::export::Export;
 use super::dialogs::fresh_start::FreshStart;
@@ -141,7 +142,7 @@ pub(crate) enum LabRequest {
     /// Move all windows to their default places.
     Arrange,
     /// Open another scenario instead of this one.
-    Open(Choice),
+    Open(Next),
 }
 
 /// What is saved for the next start.
@@ -152,8 +153,6 @@ struct Saved {
     grid: Option<Grid>,
     /// Whether the hints are not needed any more.
     knows_hints: bool,
-    /// Whether the hints have come to the dual board's switches.
-    is_at_switches: bool,
     answers: BTreeMap<String, Answers>,
     /// The lines of the console that have a button.
     console_buttons: Vec<String>,
@@ -166,13 +165,9 @@ impl Lab {
     /// A Lab with what an earlier one has saved.
     pub(crate) fn load(storage: Option<&dyn Storage>) -> Self {
         let saved = storage.and_then(|storage| eframe::get_value::<Saved>(storage, KEY));
-        let Saved { grid, knows_hints, is_at_switches, answers, console_buttons } =
-            saved.unwrap_or_default();
+        let Saved { grid, knows_hints, answers, console_buttons } = saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
-        if is_at_switches {
-            lab.hints.stage = Stage::Switches;
-        }
         lab.map.layout.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -182,7 +177,6 @@ impl Lab {
         let saved = Saved {
             grid: self.map.layout.custom_grid().cloned(),
             knows_hints: self.hints.are_done,
-            is_at_switches: self.hints.stage == Stage::Switches,
             answers: self.answers.clone(),
             console_buttons: self.console.lines_to_save(),
         };
@@ -263,7 +257,22 @@ impl Lab {
         self.keys(ui, frame);
         let choice = self.show_dialogs(ui, frame).and_then(|choice| self.open_here(choice, frame));
         self.line.keep_failure(ui, old_failure);
-        choice.map(LabRequest::Open).or(request)
+        let part_of_plan = self.chooser.part_of_plan.take();
+        let Some(choice) = choice else {
+            self.begin_plan(part_of_plan);
+            return request;
+        };
+        Some(LabRequest::Open(Next { choice, part_of_plan }))
+    }
+
+    /// Gives the hints for a part of the plan for a class, if there is one.
+    pub(crate) fn begin_plan(&mut self, part: Option<PlanPart>) {
+        let Some(part) = part else { return };
+        self.experiments.tried.clear();
+        self.hints.begin_at(match part {
+            PlanPart::Basics => Stage::Message,
+            PlanPart::Switches => Stage::Switches,
+        });
     }
 
     /// Returns the scenario that the user wants to open.
@@ -307,15 +316,7 @@ impl Lab {
         self.chooser
             .follow_draft(self.editor.files().and_then(|files| files.source.draft.as_deref()));
         self.chooser.open_dropped(ui, cx.run_status.is_some());
-        let choice = self.chooser.show(ui);
-        if let Some(part) = self.chooser.part_of_plan.take() {
-            self.experiments.tried.clear();
-            self.hints.begin_at(match part {
-                PlanPart::Basics => Stage::Message,
-                PlanPart::Switches => Stage::Switches,
-            });
-        }
-        let choice = choice?;
+        let choice = self.chooser.show(ui)?;
         if let Some(keeper) = self.editor.data_keeper() {
             keeper.choose_engine(self.chooser.chosen_engine.take());
         }

@@ -22,7 +22,7 @@ use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::Dismissed;
 use super::demo::{self, DemoAction};
-use super::hints::{Hint, Stage};
+use super::hints::Hint;
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
 use super::stepping::StepAction;
@@ -347,7 +347,7 @@ impl Lab {
         // The sentence about a start stays until the next click, so it has to name that click.
         if let (Some(restored), Some(next)) = (&mut restored, &self.hints.next)
             && !is_result
-            && (snapshot.commands_done > 0 || self.hints.stage == Stage::Switches)
+            && (snapshot.commands_done > 0 || self.hints.are_requested)
         {
             restored.text += &format!("\nNext: {next}");
         }

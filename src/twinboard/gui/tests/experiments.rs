@@ -156,10 +156,10 @@ fn the_readmes_steps_make_the_difference_that_it_promises() {
         let mut with = play(true);
         let mut without = play(false);
         assert_eq!((with.verdict_level(), without.verdict_level()), (Level::Good, Level::Warn));
-        if promise == "Sensor 5 loses its KO." {
-            assert_eq!(tiles(&with.snapshot(), DISPLAY), "OOOOKO", "{label}");
+        if promise == "Sensor 4 loses its KO." {
+            assert_eq!(tiles(&with.snapshot(), DISPLAY), "OOOKOO", "{label}");
             assert_eq!(tiles(&without.snapshot(), DISPLAY), "OOOOOO", "{label}");
-            without.expect(&["Sensor 5 has lost its KO."]);
+            without.expect(&["Sensor 4 has lost its KO."]);
         } else {
             assert_eq!(promise, "The monitor misses the KO between the two clicks.");
             let line = |app: &mut TestApp| TestApp::window(&app.snapshot(), CARD2, DESKTOP);
@@ -192,18 +192,16 @@ fn the_last_step_of_the_plan_begins_with_the_first_switch() {
     click(&mut app, &[RETAIN, RETAIN, "Close the confirmation", "Close the hints"]);
     click(&mut app, &["Lessons", "Step 4 of the plan*"]);
     app.expect(&[HINT]);
+}
 
-    // From a lesson, the dual board opens in a new window.
-    let mut lesson = TestApp::playing("restoring", DESKTOP);
-    lesson.offer(scenarios());
-    lesson.choose("Lessons");
-    lesson.click_last("Step 4 of the plan*");
-    let mut storage = fixtures::MemoryStorage::default();
-    lesson.harness.state().save(&mut storage);
-    let folder = Folder::builtin("dual-board").expect("built in");
-    let mut app = TestApp::playing_files(folder, DESKTOP, Some(&storage));
-    app.frames(10);
-    app.expect(&[HINT]);
+#[test]
+fn a_mend_in_slow_motion_ends_the_hint_about_the_cut() {
+    let mut app = dual_board();
+    click(&mut app, &[SENSOR_1, STOP, START, "Close what came back"]);
+    app.expect(&["Click \"Cut\" at a bridge"]);
+    click(&mut app, &["Slow motion*", "Cut cable *", "Mend cable *", "Slow motion*"]);
+    app.frames(60);
+    app.expect(&["To see what \"Retain\" saves"]);
 }
 
 #[test]

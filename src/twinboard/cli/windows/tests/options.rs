@@ -4,6 +4,7 @@ use std::ffi::OsString;
 
 use clap::{CommandFactory, Parser};
 
+use super::user::User;
 use crate::cli::Cli;
 use crate::cli::windows::{SimWindows, one_window_variable};
 
@@ -22,4 +23,15 @@ fn one_window_stays_in_simulated_time_and_back() {
     let option = options.find(|option| option.get_env().is_some_and(|env| env == name));
     assert_eq!(option.and_then(clap::Arg::get_long), Some("one-window"));
     assert_eq!(value, "true");
+}
+
+#[test]
+fn the_dual_board_opens_with_the_hint_for_the_chosen_step_of_the_plan() {
+    let mut user = User::new();
+    for (step, hint) in [(4, "To see what \"Retain\" saves"), (1, "Click a sensor")] {
+        user.start(["counting"]);
+        user.press(&["Lessons", &format!("Step {step} of the plan*")]);
+        user.lab().app.expect(&[hint]);
+        user.quit();
+    }
 }

@@ -24,8 +24,8 @@ use twinboard_execution::world::snapshot::BrokerView;
 use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
-use crate::cli::windows::{RunningLab, next_arguments};
-use crate::gui::{Choice, TestApp};
+use crate::cli::windows::{RunningLab, next_arguments, next_variables};
+use crate::gui::{Next, TestApp};
 
 const COMMENT: &str = "# From an editor\n";
 const MISTAKE: &str = "listner 1\n";
@@ -58,13 +58,15 @@ fn failed_at(broker: &BrokerView, added: &[Sensor]) -> BTreeSet<String> {
 pub(super) struct User {
     lab: Option<OpenLab>,
     home: TempDir,
+    /// The environment variables that the last window has given to the next.
+    variables: Vec<(OsString, OsString)>,
 }
 
 pub(super) struct OpenLab {
     pub app: TestApp,
     pub snapshot: Arc<Snapshot>,
     running: RunningLab,
-    next: Arc<OnceLock<Choice>>,
+    next: Arc<OnceLock<Next>>,
     /// How many requests the world has got.
     sent: u64,
 }
@@ -75,7 +77,7 @@ impl User {
         for day in ["monday", "tuesday"] {
             fs::create_dir(home.path().join(day)).expect("a folder");
         }
-        Self { lab: None, home }
+        Self { lab: None, home, variables: Vec::new() }
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
@@ -117,7 +119,8 @@ impl User {
         let started = command_line.start(folder, root, program, UtcOffset::UTC, Box::new(|| {}));
         let (running, options) = started.expect("it starts");
         let snapshot = running.world.snapshots.recv().expect("a snapshot");
-        let (app, next) = TestApp::opened(options, running.keeper.clone(), &snapshot);
+        let private = running.private_options(self.variables.iter().cloned());
+        let (app, next) = TestApp::opened(options, private, &snapshot);
         let mut lab = OpenLab { app, snapshot, running, next, sent: 0 };
         lab.settle();
         lab
@@ -237,12 +240,13 @@ impl User {
     fn wait(&mut self) {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
-        let arguments = next_arguments(next, &lab.running.keeper.engines_for(next));
+        let arguments = next_arguments(&next.choice, &lab.running.keeper.engines_for(&next.choice));
+        self.variables = next_variables(next).into();
         self.quit();
         self.start(arguments);
     }
 
-    fn quit(&mut self) {
+    pub(super) fn quit(&mut self) {
         if let Some(lab) = self.lab.take() {
             lab.close();
         }

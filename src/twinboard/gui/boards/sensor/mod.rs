@@ -30,7 +30,7 @@ pub(crate) struct SensorFace<'a> {
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
     /// Whether its program has had a later change. That ends the note "was queued".
-    pub is_past: bool,
+    pub is_before_last_change: bool,
     pub sizes: Sizes,
     /// A tile in a program's window has large, centred texts. One on the map has none of its own.
     pub text_sizes: Option<TextSizes>,
@@ -182,7 +182,11 @@ impl SensorFace<'_> {
 
     /// Where a broker had kept the message with the state, if it had.
     fn kept(&self) -> Option<Kept> {
-        self.sensor.message.as_ref()?.kept.filter(|kept| *kept != Kept::Session || !self.is_past)
+        self.sensor
+            .message
+            .as_ref()?
+            .kept
+            .filter(|kept| *kept != Kept::Session || !self.is_before_last_change)
     }
 
     /// The note below the state: what is wrong with it, or else where it comes from. A state that
@@ -218,7 +222,7 @@ impl SensorFace<'_> {
 }
 
 /// Whether another sensor of the program has changed after this one.
-pub(crate) fn is_past(program: &ProgramState, sensor: &SensorState) -> bool {
+pub(crate) fn is_before_last_change(program: &ProgramState, sensor: &SensorState) -> bool {
     let changed_at = |sensor: &SensorState| sensor.origin.map(|(_, at)| at);
     let mut all = program.own_sensors.iter().chain(&program.remote_sensors);
     all.any(|other| changed_at(other) > changed_at(sensor))
@@ -261,7 +265,7 @@ mod tests {
                 old_since,
                 accuracy: &Accuracy::Right,
                 runs: true,
-                is_past: false,
+                is_before_last_change: false,
                 sizes,
                 text_sizes: None,
             };

@@ -9,7 +9,6 @@ mod outcome;
 mod playback;
 mod rehearsal;
 mod repair;
-mod switches;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -46,7 +45,7 @@ pub(super) struct Demos {
     played_script: bool,
     /// How many commands were done when that script ended as expected.
     concluded_at: Option<u64>,
-    /// The same if it ended otherwise.
+    /// The same if it did not end as expected.
     failed_at: Option<u64>,
 }
 

@@ -24,7 +24,10 @@ pub(super) fn correction(
     let Some(deviation) = own else {
         // A sentence at the very last step sums up the earlier ones.
         let earlier = rehearsal.first().filter(|_| step + 1 == system.steps.len())?;
-        return Some(format!("{}, so some steps have ended otherwise.", switches(system, earlier)));
+        return Some(format!(
+            "{}, so some steps did not end as the script expects.",
+            switches(system, earlier)
+        ));
     };
     let cause =
         format!("{}, so {}.", switches(system, deviation), effect(system, &deviation.effect));

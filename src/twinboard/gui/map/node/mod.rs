@@ -33,7 +33,7 @@ use super::Selection;
 use super::board::Sources;
 use super::diagram::Wire;
 use super::line::{self, Line};
-use crate::gui::boards::sensor::is_past;
+use crate::gui::boards::sensor::is_before_last_change;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
@@ -93,8 +93,8 @@ pub(super) struct ShownSensor {
     /// Since when it may be out of date.
     old_since: Option<Duration>,
     pub accuracy: Accuracy,
-    /// See [`SensorFace::is_past`](crate::gui::boards::sensor::SensorFace::is_past).
-    is_past: bool,
+    /// See [`SensorFace::is_before_last_change`](crate::gui::boards::sensor::SensorFace::is_before_last_change).
+    is_before_last_change: bool,
 }
 
 /// What the button of a card does.
@@ -286,7 +286,7 @@ impl NodeCard {
                 state: shown.clone(),
                 old_since,
                 accuracy,
-                is_past: is_past(state, shown),
+                is_before_last_change: is_before_last_change(state, shown),
             }
         });
         self.sensors = sensors.collect();

@@ -67,14 +67,14 @@ impl NodeCard {
 
     /// A click is the same as in the program's own window. If the program does not run, it selects the program.
     fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
-        let ShownSensor { state: sensor, old_since, accuracy, is_past } = shown;
+        let ShownSensor { state: sensor, old_since, accuracy, is_before_last_change } = shown;
         let face = SensorFace {
             sensor,
             clock: &canvas.cx.clock,
             old_since: *old_since,
             accuracy,
             runs: self.runs,
-            is_past: *is_past,
+            is_before_last_change: *is_before_last_change,
             sizes: canvas.look.sizes,
             text_sizes: None,
         };
