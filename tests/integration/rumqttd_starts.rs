@@ -156,7 +156,7 @@ fn a_loss_in_a_cut_has_the_same_cause_after_a_second_start() {
             assert!(topics_until_end(&mut reader).is_empty(), "{engine}, {start}");
             let causes = |snapshot: &Snapshot| {
                 let missed = snapshot.lab.account.exceptions(&[Outcome::Missed]);
-                Vec::from_iter(missed.iter().map(|(_, it)| (it.cause.reason, it.messages)))
+                missed.iter().map(|(_, it)| (it.cause.reason, it.messages)).collect::<Vec<_>>()
             };
             world.wait_until("the loss has a cause", |snapshot| !causes(snapshot).is_empty());
             let expected = [(Reason::Miss(Miss::Qos0Offline), 1)];

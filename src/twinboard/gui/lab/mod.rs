@@ -5,7 +5,6 @@
 
 mod account;
 mod bridge_buttons;
-mod changed_switch;
 mod demo;
 mod details;
 mod earlier_work;

@@ -480,7 +480,7 @@ fn the_key_n_steps_through_the_handshakes() {
 fn the_question_about_rumqttd_names_the_journal() {
     let mut learner = at_part("four-packets", 3, DESKTOP);
     learner.click("It was lost");
-    learner.expect(&["--engine rumqttd", "journal"]);
+    learner.expect(&["--engine rumqttd", "adds a journal to rumqttd"]);
 }
 
 /// Takes `whose-in` up to its last page. The learner reaches the goal with this `rule`.

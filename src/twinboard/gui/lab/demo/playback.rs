@@ -19,7 +19,7 @@ use super::{has_sentences, is_result, repair};
 use crate::gui::context::clock::Clock;
 use crate::gui::context::outbox::Outbox;
 use crate::gui::context::view::ViewContext;
-use crate::gui::lab::changed_switch::ChangedSwitch;
+use crate::gui::lab::experiment::changed_switch::ChangedSwitch;
 
 /// How long a sentence of the demo stays before the next step.
 const READING_TIME: Duration = Duration::from_secs(4);

@@ -17,7 +17,7 @@ use twinboard_execution::run::slices::end_slice;
 use twinboard_execution::run::spec::HOST;
 
 use super::outcome::{self, Effect, Outcome};
-use crate::gui::lab::changed_switch::ChangedSwitch;
+use crate::gui::lab::experiment::changed_switch::ChangedSwitch;
 use crate::gui::widgets::job::{self, Job};
 
 /// One effect of switches on the steps of a sentence.

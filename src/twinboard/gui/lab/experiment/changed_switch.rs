@@ -11,14 +11,14 @@ use crate::gui::texts::names;
 use crate::gui::widgets::node_switch;
 
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum ChangedSwitch {
+pub(in crate::gui::lab) enum ChangedSwitch {
     OfNode(NodeName, NodeSwitch),
     OfRule { bridge: String, original: Box<BridgeRule>, edited: Box<BridgeRule> },
 }
 
 impl ChangedSwitch {
     /// Parts and rules that only one of the systems has do not count.
-    pub(super) fn all(original: &System, edited: &System) -> Vec<Self> {
+    pub(in crate::gui::lab) fn all(original: &System, edited: &System) -> Vec<Self> {
         let mut changed = Vec::new();
         for node in edited.hosts.iter().flat_map(|host| &host.nodes) {
             let before = original.find(&node.name).map(NodeSwitch::all_of).unwrap_or_default();
@@ -45,7 +45,7 @@ impl ChangedSwitch {
     }
 
     /// Makes the same change in the original files.
-    pub(super) fn apply(&self, folder: &mut Folder) -> Result<(), String> {
+    pub(in crate::gui::lab) fn apply(&self, folder: &mut Folder) -> Result<(), String> {
         match self {
             Self::OfNode(node, switch) => folder.set_switch(node.as_str(), *switch),
             Self::OfRule { bridge, original, edited } => {
@@ -55,7 +55,7 @@ impl ChangedSwitch {
     }
 
     /// Its position as a clause: `"Retain" is off on Card 1 monitor`.
-    pub(super) fn words(&self, system: &System) -> String {
+    pub(in crate::gui::lab) fn words(&self, system: &System) -> String {
         match self {
             Self::OfNode(node, switch) => {
                 let name = names::part(system, node.as_str());

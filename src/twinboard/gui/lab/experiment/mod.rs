@@ -2,6 +2,8 @@
 //! that switch matters. This file finds the clicks for that, from the present state. Each change of
 //! a switch also ends the results of the experiment before it.
 
+pub(super) mod changed_switch;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +16,8 @@ use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::program::{SensorName, SensorState};
 
+use self::changed_switch::ChangedSwitch;
 use super::Lab;
-use super::changed_switch::ChangedSwitch;
 use super::notice::Notice;
 use super::notice_line::Action as NoticeAction;
 use crate::gui::context::view::ViewContext;
