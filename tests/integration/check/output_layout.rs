@@ -388,6 +388,13 @@ fn vernemq_is_found_in_a_subfolder_and_gets_no_lines_of_mosquitto() {
 }
 
 #[test]
+fn a_cluster_node_in_toml_gets_no_lines_of_mosquitto() {
+    let node = "[server]\nbind = '0.0.0.0:1883'\n[[cluster]]\npeer_addr = '0.0.0.0:7947'\n";
+    let said = answer(&[("site/node1.toml", node)], &["check"]);
+    assert_says(&said, &["in `bind` and `peer_addr`"], &["allow_anonymous", "password_file"]);
+}
+
+#[test]
 fn a_file_with_only_comments_is_no_further_broker() {
     let comments = ("bridge.conf", "# connection up\n");
     assert_says(

@@ -5,7 +5,7 @@
 //! brings a new finding, it is only advised, and names what it brings. The number of simulations is
 //! limited. A finding that gets none keeps its general advice, which therefore never removes a rule.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use super::baseline::Baseline;
 use super::cost::{Cost, Rank};
@@ -29,8 +29,7 @@ pub(in crate::lint) fn try_all(
     let most = if depth == Depth::Fixes { MAX_WORK / baseline.work() } else { 0 };
     let mut tries = Tries { baseline, most, done: Vec::new() };
     let confs = baseline.system.nodes.iter().map(|node| &node.conf);
-    let vernemq: BTreeSet<_> =
-        confs.filter(|conf| source(conf) == Source::VerneMq).map(|conf| &conf.file).collect();
+    let sources: BTreeMap<_, _> = confs.map(|conf| (&conf.file, source(conf))).collect();
     let fixed = found.into_iter().map(|Found { mut finding, proposals, correction }| {
         let best = tries
             .best_fix(&finding, &proposals)
@@ -43,8 +42,8 @@ pub(in crate::lint) fn try_all(
             outline = Fix::outline(baseline.system, &baseline.links, changes);
             finding.fix += &outline.harms();
         }
-        if vernemq.contains(&finding.file) {
-            for_vernemq(&finding).clone_into(&mut finding.fix);
+        if let Some(advice) = sources.get(&finding.file).and_then(|it| in_format(*it, &finding)) {
+            advice.clone_into(&mut finding.fix);
         }
         (finding, best, outline)
     });
@@ -72,15 +71,26 @@ fn withdraw_conflicting_advice(fixed: &mut [(Finding, Option<Fix>, Fix)], links:
     }
 }
 
-/// The advice for a config file of VerneMQ, which does not know mosquitto's options.
-fn for_vernemq(finding: &Finding) -> &'static str {
-    match finding.id {
-        "open-listener" => "write `allow_anonymous = off`, or listen on 127.0.0.1",
-        "unreachable" => "correct the address of the `listener.tcp` or `vmq_bridge` line",
-        _ => {
+/// The advice for a config file whose format lacks mosquitto's options.
+fn in_format(source: Source, finding: &Finding) -> Option<&'static str> {
+    Some(match (source, finding.id) {
+        (Source::VerneMq, "open-listener") => {
+            "write `allow_anonymous = off`, or listen on 127.0.0.1"
+        }
+        (Source::VerneMq, "unreachable") => {
+            "correct the address of the `listener.tcp` or `vmq_bridge` line"
+        }
+        (Source::VerneMq, _) => {
             "correct this line; the manual's page cloud-services.md has VerneMQ's names for the options of a bridge"
         }
-    }
+        (Source::Toml, "open-listener") => {
+            "write 127.0.0.1 or a private address in `bind` and `peer_addr`; for passwords, write a mosquitto.conf"
+        }
+        (Source::Toml, _) => {
+            "correct this file; for a setting that its format lacks, write a mosquitto.conf"
+        }
+        _ => return None,
+    })
 }
 
 /// The simulations so far. Changes that several findings propose are simulated only once.
