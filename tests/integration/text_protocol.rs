@@ -1,5 +1,6 @@
 //! Listeners with `protocol text`: at a daemon, at a board of the lab, and at a standby.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::path::Path;
@@ -258,6 +259,50 @@ fn an_acknowledged_line_survives_a_failover() {
     let arrived = away.receive().expect("a message");
     assert!(matches!(arrived, ClientEvent::Arrived(publish) if publish.payload == "1"));
     standby.end(true);
+}
+
+/// The lines are so long that most of them do not fit into the sockets of the two subscribers.
+#[test]
+fn a_pair_that_computes_loses_nothing_for_readers_that_have_stalled() {
+    const COUNT: u32 = 60;
+    let folder = tempfile::tempdir().expect("a folder");
+    let ([mut primary, standby], text) = pair(folder.path(), "hold_text_clients true\nwork_ms 5");
+    let numbers = |subscriber: Subscriber, until: u32| {
+        let lines = subscriber.0.split(b'\n').map_while(Result::ok).filter(|it| it.ends_with(b";"));
+        let numbers = lines.map(|line| String::from_utf8_lossy(&line[..3]).parse::<u32>());
+        numbers.map(|it| it.expect("a number")).take_while(|it| *it != until).collect::<Vec<_>>()
+    };
+    let mut at_standby = connect(text[1]);
+    at_standby.write_all(b"SUBSCRIBE|n\n").expect("it reads");
+    let at_primary = Subscriber::new(text[0], "n");
+    let mut with_qos_0 = Client::new("stalled", true);
+    with_qos_0.connect(primary.address()).expect("the primary runs");
+    with_qos_0.subscribe("m", QoS::AtMostOnce).expect("the primary runs");
+    let mut watcher = Subscriber::new(text[0], "end");
+    let mut m_at_standby = connect(text[1]);
+    m_at_standby.write_all(b"SUBSCRIBE|m\n").expect("it reads");
+    for number in 1..=COUNT {
+        for topic in ["n", "m"] {
+            let line = format!("PUBLISH|{topic}|{number:03}{};\n", " ".repeat(200_000));
+            assert_eq!(talk(text[0], line), "ACK\n");
+        }
+    }
+    // All messages before this one are computed.
+    assert_eq!((talk(text[0], "PUBLISH|end|1\n"), watcher.line()), ("ACK\n".into(), "1\n".into()));
+
+    primary.end(false);
+    let mut of_n = numbers(at_primary, 0);
+    let mut of_m = Vec::new();
+    while let Ok(ClientEvent::Arrived(publish)) = with_qos_0.receive() {
+        of_m.push(String::from_utf8_lossy(&publish.payload[..3]).parse().expect("a number"));
+    }
+    assert!(of_n.len().max(of_m.len()) < COUNT as usize, "the readers have not stalled");
+    assert_eq!(talk(text[1], "PUBLISH|n|000;\nPUBLISH|m|000;\n"), "ACK\nACK\n");
+    of_n.extend(numbers(Subscriber(BufReader::new(at_standby)), 0));
+    of_m.extend(numbers(Subscriber(BufReader::new(m_at_standby)), 0));
+    for got in [of_n, of_m] {
+        assert_eq!(BTreeSet::from_iter(got), (1..=COUNT).collect(), "{}", standby.log());
+    }
 }
 
 /// The system of one board with this conf file.

@@ -136,6 +136,8 @@ impl Gateway<'_> {
             config.listeners.push(mqtt);
             let by_port = [(http.port, rules.common)].into();
             rules = AccessRules { common: self.mqtt_access()?, by_port };
+        } else {
+            config.origins.settings.is_disabled = true;
         }
         let transport = Transport { protocol: Protocol::Http, tls: None };
         config.listeners.push(Listener { transport, ..http });

@@ -4,18 +4,15 @@
 use twinboard_configuration::files::folder::Folder;
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
-/// the description, in what the script says, or in listeners for clients from outside.
-pub(crate) const EQUIVALENT: [(&str, &str); 10] = [
+/// the description, in what the script says, in listeners for clients from outside, or in the names of stores.
+pub(crate) const EQUIVALENT: [(&str, &str); 7] = [
     ("ae58118f", "77c71ac2"),
     ("dfc690c9", "77c71ac2"),
     ("c203b44c", "77c71ac2"),
     ("a6cc1ae8", "77c71ac2"),
     ("7770ab1d", "6ca64b59"),
-    ("0caa9799", "903e9be5"),
-    ("adc1bc4e", "903e9be5"),
-    ("46b0f477", "903e9be5"),
     ("c0ca0d7a", "9597053b"),
-    ("8b96ea5c", "73a81191"),
+    ("c234a9df", "e4b90780"),
 ];
 
 /// The files that a built-in scenario had before a change that gives another run.
@@ -27,12 +24,44 @@ struct Earlier {
     files: &'static [(&'static str, &'static str)],
 }
 
+const PRIMARY: (&str, &str) = ("primary.conf", include_str!("earlier/primary-backup/primary.conf"));
+const BACKUP: (&str, &str) = ("backup.conf", include_str!("earlier/primary-backup/backup.conf"));
+
 const EARLIER: &[Earlier] = &[
-    // The sensor did not wait for its worker.
+    // The gateway's own broker had no subscriber.
+    Earlier {
+        scenario: "gateway",
+        digests: &["73a81191", "8b96ea5c", "6183dd30"],
+        files: &[
+            ("rights", include_str!("earlier/gateway/rights")),
+            ("scenario.toml", include_str!("earlier/gateway/scenario.toml")),
+        ],
+    },
+    // Nobody subscribed to `test/#`.
+    Earlier {
+        scenario: "redundant-tree",
+        digests: &["903e9be5", "0caa9799", "adc1bc4e", "46b0f477"],
+        files: &[("scenario.toml", include_str!("earlier/redundant-tree/scenario.toml"))],
+    },
+    // The worker computed, and not the brokers.
+    Earlier {
+        scenario: "primary-backup",
+        digests: &["a3088fd4"],
+        files: &[
+            PRIMARY,
+            BACKUP,
+            ("scenario.toml", include_str!("earlier/primary-backup/scenario.toml")),
+        ],
+    },
+    // Besides, the sensor did not wait for its worker.
     Earlier {
         scenario: "primary-backup",
         digests: &["ae9c8926", "f045e2a1", "2ece4d12", "2f7e5c23", "4363befe"],
-        files: &[("scenario.toml", include_str!("earlier/primary-backup/scenario.toml"))],
+        files: &[
+            PRIMARY,
+            BACKUP,
+            ("scenario.toml", include_str!("earlier/primary-backup/scenario-without-wait.toml")),
+        ],
     },
 ];
 

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::conf::Engine;
@@ -188,6 +189,9 @@ pub struct SystemFacts {
     /// The brokers whose bridges accept what the subscriptions of earlier rules still bring.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub with_old_subscriptions: BTreeSet<HostName>,
+    /// The brokers that have `work_ms`, with the longest time for one message.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub computing: BTreeMap<HostName, Duration>,
 }
 
 /// What the settings of a program say about its session.
@@ -197,6 +201,9 @@ pub struct SubscriberFacts {
     pub filters: BTreeSet<Filter>,
     /// Its board, if that is a spare one, which may leave the system.
     pub spare_board: Option<HostName>,
+    /// Whether it is a tally. That counts messages of any kind, and also checks those with a number.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_tally: bool,
 }
 
 /// What a relay has not brought across.
@@ -259,9 +266,9 @@ impl SystemFacts {
                     settings.subscribes.iter().map(|(filter, _)| filter.clone()).collect();
                 let host = &system.hosts[index.host];
                 let spare_board = if host.spare { Some(host.name.clone()) } else { None };
-                facts
-                    .subscribers
-                    .insert(name.clone(), SubscriberFacts { client, filters, spare_board });
+                let is_tally = program.setup.can("counted");
+                let subscriber = SubscriberFacts { client, filters, spare_board, is_tally };
+                facts.subscribers.insert(name.clone(), subscriber);
             }
         }
         for (_, host, broker) in system.brokers() {
@@ -304,6 +311,9 @@ impl SystemFacts {
         if broker.acts_as_mosquitto() {
             self.with_old_subscriptions.insert(board.clone());
         }
+        if let Some((_, most)) = broker.conf.origins.settings.core.work {
+            self.computing.insert(board.clone(), most);
+        }
         if settings.limits.queue_qos0_messages {
             self.queue_qos0.insert(board.clone());
         }
@@ -315,6 +325,10 @@ impl SystemFacts {
 
     pub(crate) fn has_journal(&self, broker: &Endpoint) -> bool {
         broker.as_board().is_some_and(|board| self.with_journal.contains(board))
+    }
+
+    pub(crate) fn computes(&self, broker: &Endpoint) -> bool {
+        broker.as_board().is_some_and(|board| self.computing.contains_key(board))
     }
 
     pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {

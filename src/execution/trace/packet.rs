@@ -15,6 +15,7 @@ use twinboard_messaging::mqtt::codec::DecodeError;
 use twinboard_messaging::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, Publish};
 use twinboard_messaging::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
 use twinboard_messaging::program::fence::is_internal;
+use twinboard_messaging::standby;
 use twinboard_messaging::text::{counted, hex, shortened, visible};
 
 use super::secrets;
@@ -206,14 +207,16 @@ impl PacketEvent {
     }
 
     /// As [`Self::describe`], for a row of a window: with `summary` in place of the start of a
-    /// payload, and without repeating equal answers.
+    /// payload, with words for what a standby's link carries, and without repeating equal answers.
     #[doc(hidden)]
     pub fn describe_briefly(&self, summary: fn(&[u8]) -> String) -> String {
         let Some(packet) = self.packet() else { return self.describe() };
         let mut words = packet.name().to_owned();
         match packet {
             Packet::Publish(publish) => {
-                self.write_publish(&mut words, publish, &summary(&publish.payload));
+                let label = standby::label(publish, summary);
+                let payload = label.unwrap_or_else(|| summary(&publish.payload));
+                self.write_publish(&mut words, publish, &payload);
             }
             Packet::SubAck(answers) | Packet::UnsubAck(answers) => {
                 add(&mut words, format_args!("{}", answers_text(answers)));

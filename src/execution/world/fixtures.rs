@@ -32,6 +32,7 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
+use crate::compat::digests::earlier_files;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
 /// The system of a built-in scenario.
@@ -39,6 +40,11 @@ pub fn builtin_system(name: &str) -> Arc<System> {
     let folder = Folder::builtin(name).expect("a built-in scenario");
     let opened = folder.open("lab").expect("valid files");
     Arc::new(System::build(name, opened).expect("a valid system"))
+}
+
+/// The files of a primary and a backup that do not compute. Their worker does, on the topic `jobs`.
+pub fn pair_with_slow_worker() -> Folder {
+    earlier_files("primary-backup", None).expect("the files of a release")
 }
 
 /// A snapshot of the dual board in which all nodes run, and sensor 2 is KO. Times count from noon

@@ -189,7 +189,7 @@ pub enum Cause {
 #[serde(rename_all = "snake_case")]
 pub enum WaitReason {
     Offline,
-    /// The send window is full, or other messages wait already.
+    /// The send window is full, other messages wait already, or the message is not computed yet.
     Window,
     /// The receiver reads more slowly than the broker sends.
     SlowReader,
@@ -355,7 +355,7 @@ impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Offline => "it is not connected",
-            Self::Window => "too many messages are in flight",
+            Self::Window => "it is not its turn yet",
             Self::SlowReader => "it does not read",
         })
     }

@@ -19,6 +19,7 @@
 //! `Broker`, and this file does not import it. So no imports form a circle.
 
 pub mod access;
+mod backlog;
 mod bridges;
 mod connections;
 pub mod event;
@@ -47,13 +48,13 @@ pub use self::monitoring::status::{self, Status};
 pub use self::monitoring::{
     inventory, state_change::StateChange, sys_values::is_reserved_topic, topics,
 };
-#[doc(hidden)]
-pub use self::settings::differences;
 pub use self::settings::differences::MosquittoVersion;
 pub use self::settings::transport::{self, Transport};
 pub use self::settings::{
     Address, Autosave, BridgeSettings, Cluster, Limits, Settings, Standby, is_loopback,
 };
+#[doc(hidden)]
+pub use self::settings::{CoreOptions, differences};
 pub use self::storage::durable::{self, Commit, MessageId, Record, StoredState};
 pub use self::storage::encode;
 
@@ -64,6 +65,7 @@ use std::time::Duration;
 
 use hashbrown::HashMap;
 
+use self::backlog::list::Backlog;
 use self::bridges::bridge::Bridge;
 use self::bridges::cluster::{Interest, Joining};
 use self::connections::blocked::Flow;
@@ -109,6 +111,7 @@ pub struct Broker {
     /// collected, until the first call of `take_ended_sessions`.
     ended_sessions: Option<Vec<ClientId>>,
     settings: Arc<Settings>,
+    options: CoreOptions,
     now: Duration,
     /// Outputs of the input that is being handled.
     outputs: Vec<Output>,
@@ -128,6 +131,8 @@ pub struct Broker {
     subscribers: Tree<Subscribers>,
     retained: Retained,
     bridges: Vec<Bridge>,
+    /// Empty unless the broker computes.
+    backlog: Backlog,
     /// The publishers that wait for congested subscribers.
     flow: Flow,
     timers: Timers,
@@ -377,6 +382,8 @@ impl Broker {
                 Timer::Link(bridge) => self.link_timer_due(bridge),
                 Timer::Resubscribe(bridge) => self.repeat_refused(bridge),
                 Timer::Probe(bridge) => self.probe_timer_due(bridge),
+                Timer::Computed => self.finish_computing(),
+                Timer::Clear => self.clear_backlog(),
                 Timer::Session(key) => self.session_timer_due(key),
                 Timer::Congested(key) => self.check_congested(key),
                 Timer::Retained => {

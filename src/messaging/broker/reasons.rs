@@ -58,6 +58,7 @@ reasons! {
         ClientIdPrefix => "the client id does not begin with clientid_prefixes",
         EmptyClientId => "an empty client id is not allowed, or needs a clean session",
         ClientIdOfBridge => "the client id is that of a bridge's own session",
+        ClientIdOfBacklog => "the client id is reserved for the broker's backlog",
         WillMemory => "the will has no room: memory_limit is reached",
         WillQos => "the will's QoS is above max_qos",
         WillRetained => "the will is retained, which is not available",

@@ -19,7 +19,7 @@ use super::routing::retained::RetainedMessage;
 use super::sessions::queue::Outgoing;
 use super::sessions::session::{Session, WILL_WAIT, Will};
 use super::settings::differences::Difference;
-use super::settings::{Autosave, Settings, StartType};
+use super::settings::{Autosave, CoreOptions, Settings, StartType};
 use super::storage::commit_buffer::CommitBuffer;
 use super::storage::durable::{MessageId, Record, SessionKind, Stage, StoredDelivery, StoredState};
 use super::storage::numbered::NumberedMessage;
@@ -42,6 +42,18 @@ impl Broker {
     /// jitter of bridges and for assigned client ids. Its bridges connect at the first input, for
     /// which [`Broker::deadline`] asks at once.
     pub fn new(now: Duration, settings: Settings, stored: &StoredState, seed: u64) -> Self {
+        Self::with_options(now, settings, CoreOptions::default(), stored, seed)
+    }
+
+    /// As [`Self::new`], with the options that `settings` lacks.
+    #[doc(hidden)]
+    pub fn with_options(
+        now: Duration,
+        settings: Settings,
+        options: CoreOptions,
+        stored: &StoredState,
+        seed: u64,
+    ) -> Self {
         let settings = Arc::new(with_known_nodes(settings, stored));
         let mut broker = Self {
             now,
@@ -56,6 +68,7 @@ impl Broker {
                 || settings.bridges.iter().any(|bridge| bridge.peer),
             random: Random(seed),
             settings,
+            options,
             ..Self::default()
         };
         broker.restore(stored);
@@ -79,6 +92,7 @@ impl Broker {
     fn restore(&mut self, stored: &StoredState) {
         self.restore_retained(stored);
         self.restore_sessions(stored);
+        self.restore_backlog(stored);
         self.plan_forgetting_deletions();
         self.set_retained_timer();
         if self.settings.trace {
@@ -104,7 +118,7 @@ impl Broker {
         let numbered = |id: MessageId| stored_message(stored, id);
         // These are QoS 2 messages that a broker like mosquitto passes on only at their PUBREL.
         let mut held = super::sessions::late_qos2::by_digest(stored);
-        for (client, session) in &stored.sessions {
+        for (client, session) in stored.real_sessions() {
             let bridge = self.bridge_of(client);
             for delivery in session.deliveries.values() {
                 self.commits.restore_ref(&numbered(delivery.id));
@@ -149,7 +163,7 @@ impl Broker {
     fn count_restored(&self, stored: &StoredState) -> FromDisk {
         let is_shown =
             |delivery: &&StoredDelivery| !stored.messages[&delivery.id].topic.is_dollar();
-        let waiting = stored.sessions.iter().map(|(client, session)| {
+        let waiting = stored.real_sessions().map(|(client, session)| {
             (client.clone(), session.deliveries.values().filter(is_shown).count())
         });
         FromDisk {

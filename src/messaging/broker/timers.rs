@@ -36,6 +36,10 @@ pub(crate) enum Timer {
     Autosave,
     /// Whether a bridge like that of mosquitto returns to its first address.
     Probe(BridgeNumber),
+    /// The first message of the backlog is computed.
+    Computed,
+    /// Whether computed messages can be cleared.
+    Clear,
 }
 
 /// The timers that are set, earliest first.

@@ -70,24 +70,26 @@ impl Translator {
         listeners: &[(u16, &Transport)],
         settings: &Settings,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
-        Self::with_text_listeners(listeners, &BTreeSet::new(), None, settings)
+        Self::with_text_listeners(listeners, &BTreeSet::new(), None, settings, false)
     }
 
     /// Makes translators as [`Self::for_listeners`] does. `text_indexes` says which listeners have
-    /// `protocol text`. Their clients wait in `hold` while the broker is a standby.
+    /// `protocol text`. Their clients wait in `hold` while the broker is a standby. A broker that
+    /// `is_disabled` only passes requests on to its bridges.
     #[doc(hidden)]
     pub fn with_text_listeners(
         listeners: &[(u16, &Transport)],
         text_indexes: &BTreeSet<usize>,
         hold: Option<&Arc<TextHold>>,
         settings: &Settings,
+        is_disabled: bool,
     ) -> Result<Vec<Option<Arc<Self>>>, String> {
         let mut translators = Vec::new();
         for (index, (port, transport)) in listeners.iter().enumerate() {
             let cannot_start =
                 |reason: String| format!("the listener at port {port} cannot start: {reason}");
             let api = if transport.protocol == Protocol::Http {
-                let api = Api::new(listeners, text_indexes, settings);
+                let api = Api::new(listeners, text_indexes, settings, is_disabled);
                 Some(api.map_err(|error| cannot_start(error.to_string()))?)
             } else {
                 None

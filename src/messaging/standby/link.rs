@@ -211,6 +211,14 @@ impl Receiver {
     }
 }
 
+/// The messages in the payload of one packet; none unless it has only whole ones.
+pub(super) fn whole_messages(payload: &Bytes) -> Option<Vec<LinkMessage>> {
+    let packets = payload.clone().try_get_u32().ok()?;
+    let mut receiver = Receiver { packets, ..Receiver::default() };
+    let messages = receiver.receive(payload.clone()).ok()?;
+    receiver.bytes.is_empty().then(|| messages.into_iter().map(|(_, message)| message).collect())
+}
+
 fn decode(mut body: &[u8]) -> Result<(Duration, LinkMessage), Damaged> {
     let at = Duration::from_micros(body.try_get_u64()?);
     let message = match body.try_get_u8()? {

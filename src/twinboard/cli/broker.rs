@@ -146,8 +146,8 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         route: Box::new(|_, _| None),
         on_event: Box::new(move |_, event, from| event_log.lock().event(&event, from)),
     };
-    let handle =
-        BrokerHandle::start_with(start, text_hold, None).context("the broker cannot be started")?;
+    let handle = BrokerHandle::start_with(start, conf.origins.settings.core, text_hold, None)
+        .context("the broker cannot be started")?;
     let _membership = join_cluster(&conf, &handle, &log).await?;
     let save_time = || {
         if let Some(newest_time) = &newest_time
@@ -342,6 +342,7 @@ fn open_listeners(
         &conf.origins.settings.text_listeners,
         text_hold,
         &conf.settings,
+        conf.origins.settings.is_disabled,
     );
     let translators = translators.map_err(|error| anyhow!("{}: {error}", conf.file))?;
     let listeners = conf.listeners.iter().zip(translators);

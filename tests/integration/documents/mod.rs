@@ -8,6 +8,7 @@ mod machine_scripts;
 mod real_machines;
 mod terminal;
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
@@ -79,14 +80,19 @@ fn are_bridges_connected(snapshot: &Snapshot) -> bool {
 
 fn follow_readme(system: &str) {
     in_own_network(|| {
-        let mut lab = Lab::start(system);
-        Terminal::new().follow(&readme(system), |action, board| lab.act(action, board));
-        lab.world.end();
+        let mut lab = Some(Lab::start(system));
+        Terminal::new().follow(&readme(system), |action, board| match action {
+            "close" => lab.take().expect("an open Lab").world.end(),
+            _ => lab.as_mut().expect("an open Lab").act(action, board),
+        });
+        if let Some(lab) = lab {
+            lab.world.end();
+        }
     });
 }
 
 #[test]
-#[ignore = "needs user namespaces, curl and mosquitto's clients"]
+#[ignore = "needs user namespaces, curl, mosquitto and its clients"]
 fn the_tree_has_three_flows_and_continues_without_its_parent() {
     follow_readme("redundant-tree");
 }
@@ -111,7 +117,7 @@ fn the_states_of_the_dual_board_can_be_read() {
 
 #[test]
 #[ignore = "needs user namespaces and nc"]
-fn the_backup_delivers_a_line_that_came_before_its_takeover() {
+fn the_backup_delivers_all_numbers_of_its_readme() {
     follow_readme("primary-backup");
 }
 
@@ -126,30 +132,41 @@ fn a_subscriber_that_never_reconnects_gets_every_number_through_a_failover() {
         stream.write_all(line.as_bytes()).map(|()| stream)
     };
     let publish = |port, number: u32| connect(port, &format!("PUBLISH|topicC|{number}\n"));
-    let numbers = |stream| BufReader::new(stream).lines().map(|line| line.expect("a line"));
+    let numbers = |stream| BufReader::new(stream).lines().map_while(Result::ok);
     in_own_network(|| {
         let mut lab = Lab::start("primary-backup");
-        let mut at_backup = numbers(connect(8081, "SUBSCRIBE|topicC\n").expect("it listens"));
+        lab.act("stop", "sensor");
+        lab.world
+            .wait_until("all is cleared", |it| it.lab.topics.values().all(|it| it.backlog == 0));
+        let at_backup = numbers(connect(8081, "SUBSCRIBE|topicC\n").expect("it listens"));
         let mut at_primary =
             numbers(connect(8080, "SUBSCRIBE|topicC\nPING\n").expect("it listens"));
         assert_eq!(at_primary.next().as_deref(), Some("PONG"));
-        for number in 1..=10 {
+        for number in 1..=20 {
             let mut answer = [0; 4];
             publish(8080, number)
                 .and_then(|mut own| own.read_exact(&mut answer))
                 .expect("an answer");
-            assert_eq!((&answer, at_primary.next()), (b"ACK\n", Some(number.to_string())));
+            assert_eq!(&answer, b"ACK\n");
         }
+        // The primary is up to ten numbers behind, so the five that are sent again do not cover all.
         lab.act("kill", "primary");
-        assert!(publish(8080, 11).is_err());
-        for number in 7..=50 {
+        assert!(publish(8080, 21).is_err());
+        for number in 17..=50 {
             publish(8081, number).expect("it listens");
             std::thread::sleep(Duration::from_millis(100));
         }
-        let mut received: Vec<u32> =
-            at_backup.by_ref().take(44).map(|line| line.parse().expect("a number")).collect();
-        received.sort_unstable();
-        assert_eq!(received, (7..=50).collect::<Vec<_>>());
+        let mut received = BTreeSet::new();
+        for line in at_primary.chain(at_backup) {
+            received.insert(line.parse::<u32>().expect("a number"));
+            if line == "50" {
+                break;
+            }
+        }
+        assert_eq!(received, (1..=50).collect());
+        lab.world.execute_ok(Command::Judge);
+        let verdict = &lab.world.snapshot().verdict;
+        assert!(verdict.is_kept(), "{verdict:#?}");
         lab.world.end();
     });
 }

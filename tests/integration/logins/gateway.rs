@@ -1,5 +1,6 @@
 //! The logins that the environment variables of a gateway set up.
 
+use std::io::{Read, Write};
 use std::path::Path;
 use std::process::Command;
 
@@ -59,6 +60,28 @@ fn a_gateway_without_logins_says_that_it_is_open() {
     assert_eq!(http(tcp(http_port), "POST /publish", ""), Some(200));
     let log = broker.end();
     assert!(log.matches("accepts every client").count() == 2 && !log.contains("refuses"), "{log}");
+}
+
+#[test]
+fn a_disabled_broker_says_so_and_refuses_what_no_bridge_takes() {
+    let far_port = free_port().to_string();
+    let bridge = [("MQTT_PLANT_HOST", "127.0.0.1"), ("MQTT_PLANT_PORT", &far_port)];
+    for (is_enabled, default, status) in [(true, "", 200), (false, "", 503), (false, "plant", 200)]
+    {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (mut command, _, http_port) = gateway(folder.path(), &bridge);
+        command.env("MQTT_BROKER_ENABLED", is_enabled.to_string());
+        command.env("MQTT_DEFAULT_CONNECTION", default);
+        let broker = Broker::start(&mut command);
+        assert_eq!(http(tcp(http_port), "POST /publish", ""), Some(status), "{default}");
+        for path in ["/status", "/broker/status"] {
+            let (mut stream, mut answer) = (tcp(http_port), String::new());
+            write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it reads");
+            stream.read_to_string(&mut answer).expect("an answer");
+            assert!(answer.contains(&format!("\"running\":{is_enabled}")), "{answer}");
+        }
+        broker.end();
+    }
 }
 
 #[test]

@@ -9,12 +9,14 @@ use twinboard_messaging::broker::Limits;
 
 use super::line::Line;
 use super::log;
-use super::reader::ConfReader;
+use super::reader::{ConfReader, not_for_mosquitto};
 use super::value::{Remarks, extra_word_remark, first_digits, loose_number};
 use crate::conf::error::{Mistake, MistakeKind};
 
 /// With a `memory_limit` below this number of bytes, mosquitto does not start.
 const MIN_MEMORY: usize = 10_000;
+/// The longest time for which a broker computes on one message.
+const MAX_WORK_MS: u64 = 60_000;
 
 /// Reads the line if it is an option of the whole broker.
 pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
@@ -136,11 +138,28 @@ fn read_broker_option(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bo
                 .remarks
                 .push(Mistake::refused(what, "move the line to the main file: here it is ignored"));
         }
+        "work_ms" if reader.for_mosquitto => return Err(not_for_mosquitto(line.option)),
+        "work_ms" => reader.config.origins.settings.core.work = work_time(line)?,
         "set_tcp_nodelay" => reader.config.set_tcp_nodelay = line.flag(),
         "global_max_connections" => reader.global_max_connections = line.limit(),
         _ => return Ok(false),
     }
     Ok(true)
+}
+
+/// Parses `work_ms LEAST [MOST]`. A time of 0 switches the computing off.
+fn work_time(line: &Line<'_>) -> Result<Option<(Duration, Duration)>, Mistake> {
+    let times: Result<Vec<u64>, _> = line.words().map(str::parse).collect();
+    match times.as_deref() {
+        Ok([0] | [0, 0]) => Ok(None),
+        Ok(&[least @ most] | &[least, most]) if least <= most && most <= MAX_WORK_MS => {
+            Ok(Some((Duration::from_millis(least), Duration::from_millis(most))))
+        }
+        _ => Err(Mistake::new(format!(
+            "`work_ms` must be one or two whole numbers of at most {MAX_WORK_MS}, the smaller one first"
+        ))
+        .with_help("write the time in milliseconds, without a unit: `work_ms 50 150`")),
+    }
 }
 
 /// Parses a number with a unit, in seconds. As in mosquitto, a month has 30 days and a year 365.

@@ -285,6 +285,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("takeover_after", Number(1, 3600)).own(),
     broker("wait_for_subscribers", Flag).own(),
     broker("without_standby", Choice(&["alone", "refuse"])).own(),
+    broker("work_ms", Words("LEAST [MOST], in milliseconds")).own(),
 ];
 
 const fn option(section: Section, name: &'static str, kind: Kind) -> ConfOption {

@@ -81,7 +81,9 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
             let what = format!("`{}` has an effect only with a standby", line.option);
             let help =
                 "add `standby HOST:PORT` here, and `standby_of HOST:PORT` at the other machine";
-            reader.add_mistake(&line, Mistake::new(what).with_help(help));
+            // A standby is started alone by removing that one line.
+            let note = reader.mistake(&line, Mistake::misleading(what, help));
+            reader.config.notes.push(note);
         }
         return;
     };

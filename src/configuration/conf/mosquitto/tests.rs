@@ -650,8 +650,6 @@ fn options_of_a_standby() {
             "persistence true\nstandby a\nstandby_of b\n",
             "b.conf:3: a broker can have only one standby",
         ),
-        ("hold_text_clients true\n", "`hold_text_clients` has an effect only with a standby"),
-        ("takeover_after 3\n", "b.conf:1: `takeover_after` has an effect only with a standby"),
         (
             "persistence true\nstandby a\nwithout_standby no\n",
             "`without_standby` does not accept `no`",
@@ -662,6 +660,39 @@ fn options_of_a_standby() {
     }
     let (_, mistakes) = read(&Engine::Mosquitto, text);
     assert!(mistakes.contains("`standby_of` exists only in Twinboard"), "{mistakes}");
+}
+
+#[test]
+fn a_standby_without_the_line_for_its_partner_starts_with_a_warning() {
+    for line in ["hold_text_clients true", "takeover_after 3", "without_standby refuse"] {
+        let (config, mistakes) = read_for(&Engine::Native, "b.conf", line, "host");
+        assert!(mistakes.is_empty() && config.settings.standby.is_none(), "{mistakes:?}");
+        let note = config.notes[0].to_string();
+        assert!(note.contains("b.conf:1") && note.contains("only with a standby"), "{note}");
+    }
+}
+
+#[test]
+fn the_time_for_which_a_broker_computes() {
+    let read = |engine: &Engine, value: &str| {
+        let (config, mistakes) = read_for(engine, "b.conf", &format!("\nwork_ms {value}"), "host");
+        let times = config.origins.settings.core.work.map(|(a, b)| [a, b].map(|it| it.as_millis()));
+        (times, mistakes.iter().map(ToString::to_string).collect::<String>())
+    };
+    for (value, times) in [
+        ("50 150", Some([50, 150])),
+        ("50\t150 # as in the test\r", Some([50, 150])),
+        ("80", Some([80, 80])),
+        ("0 10", Some([0, 10])),
+        ("0", None),
+    ] {
+        assert_eq!(read(&Engine::Native, value), (times, String::new()), "{value}");
+    }
+    for value in ["", "150 50", "-1", "50ms", "0.5", "50-150", "1 2 3", "60001"] {
+        let (times, mistakes) = read(&Engine::Native, value);
+        assert!(times.is_none() && mistakes.contains("b.conf:2"), "{value}: {mistakes}");
+    }
+    assert!(read(&Engine::Mosquitto, "50").1.contains("exists only in Twinboard"));
 }
 
 #[test]

@@ -235,25 +235,25 @@ fn a_password_that_an_edit_has_written_into_the_files_may_be_typed() {
 }
 
 /// The seeds with which the worker of `primary-backup` misses a number at the start.
-fn seeds_with_a_race(spec: &RunSpec) -> Vec<u64> {
+fn seeds_with_a_race(spec: &RunSpec, numbers: u64) -> Vec<u64> {
     let system = Arc::new(spec.to_system().expect("a system"));
     let misses = |seed: &u64| {
         let mut world = crate::world::sim::World::new(Arc::clone(&system), *seed).expect("a world");
-        world.run_until(Duration::from_secs(35));
+        world.run_until(Duration::from_secs(numbers / 10 + 10));
         let received = world.program_states().find_map(|(_, state)| state.shown.number("received"));
-        received != Some(250)
+        received != Some(numbers)
     };
     (0..12).filter(misses).collect()
 }
 
 #[test]
 fn only_released_runs_of_primary_backup_have_a_race_at_their_start() {
-    assert_eq!(seeds_with_a_race(&builtin("primary-backup")), [0_u64; 0]);
+    assert_eq!(seeds_with_a_race(&builtin("primary-backup"), 400), [0_u64; 0]);
     let released =
         RunSpec::read("run = 1\nscenario = 'primary-backup'\ndigest = '4363befe'").expect("a run");
     assert!(!released.is_changed);
     assert_eq!(digest(&released.scenario.folder().expect("files")), "4363befe");
-    assert_ne!(seeds_with_a_race(&released), [0_u64; 0]);
+    assert_ne!(seeds_with_a_race(&released, 250), [0_u64; 0]);
     check_round_trip(&released);
 }
 

@@ -22,7 +22,8 @@ use super::tracker::SessionKey;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Account {
-    /// How many different messages clients have published, with the wills that are counted.
+    /// How many different messages clients have published, with the wills that are counted, and
+    /// without those that an ACL forbids.
     pub published: u64,
     /// Those that should get at least one message, in the order of their first subscriptions.
     pub subscribers: Vec<SubscriberAccount>,

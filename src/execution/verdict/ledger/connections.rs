@@ -206,6 +206,7 @@ impl Ledger {
             if let Some(session) = self.brokers.find_session_mut(key)
                 && session.connection == Some(number)
             {
+                session.queue.is_held = self.system.computes(&key.broker);
                 session.queue.update(open && session.is_online(), self.now);
             }
         }

@@ -58,6 +58,8 @@ pub struct Queue {
     /// Whether a fault may delay or drop its packets. A newer message then says nothing about an
     /// older one.
     is_disturbed: bool,
+    /// Whether its broker computes, and so holds messages although there is room for them.
+    pub is_held: bool,
 }
 
 impl Queue {
@@ -207,7 +209,7 @@ impl Queue {
     /// Whether the broker has had room to send for [`EMPTY_AFTER`], so that its queue must be
     /// empty.
     fn is_idle(&self, now: Duration) -> bool {
-        self.free_since.is_some_and(|since| since + EMPTY_AFTER <= now)
+        !self.is_held && self.free_since.is_some_and(|since| since + EMPTY_AFTER <= now)
     }
 }
 

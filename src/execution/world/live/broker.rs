@@ -209,6 +209,7 @@ impl BrokerNode {
             &origins.settings.text_listeners,
             hold.as_ref(),
             &broker.settings,
+            origins.settings.is_disabled,
         )?;
         for translator in translators.iter().flatten() {
             translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));
@@ -337,7 +338,8 @@ impl BrokerNode {
             }),
         };
         let _runtime_guard = self.thread.enter();
-        BrokerHandle::start_with(start, text_hold, Some(self.change_reporter(context)))
+        let core = broker.conf.origins.settings.core;
+        BrokerHandle::start_with(start, core, text_hold, Some(self.change_reporter(context)))
             .map_err(|error| error.to_string())
     }
 

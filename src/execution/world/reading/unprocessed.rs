@@ -18,15 +18,14 @@ impl Snapshot {
 mod tests {
     use std::time::Duration;
 
-    use twinboard_configuration::files::folder::Folder;
     use twinboard_configuration::system::{Action, Command};
 
     use super::*;
-    use crate::world::fixtures::SimLab;
+    use crate::world::fixtures::{SimLab, pair_with_slow_worker};
 
     #[test]
     fn each_job_is_processed_or_told_as_unprocessed() {
-        let mut folder = Folder::builtin("primary-backup").expect("built in");
+        let mut folder = pair_with_slow_worker();
         let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
         *scenario = scenario.replace("rate = 10", "rate = 0");
         let mut lab = SimLab::of(&folder);

@@ -12,7 +12,9 @@ use twinboard_configuration::system::DiskFault;
 use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::reasons::ConnectFailure;
-use twinboard_messaging::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
+use twinboard_messaging::broker::{
+    Address, BridgeNumber, ConnId, CoreOptions, Input, Output, Settings,
+};
 use twinboard_messaging::cable::CableState;
 use twinboard_messaging::standby::StateObserver;
 use twinboard_messaging::standby::{LINK, Replica};
@@ -41,6 +43,7 @@ pub(super) struct NodeState {
     /// A broker has the name of its host, which the trace calls `board`.
     pub(super) name: HostName,
     settings: Settings,
+    pub(super) core: CoreOptions,
     /// The broker, which may be a standby; `None` while it does not run, and for a balancer.
     pub(super) broker: Option<Replica>,
     /// Finds the changes of the broker's state that the trace must have.
@@ -68,6 +71,7 @@ impl NodeState {
         Self {
             name,
             settings,
+            core: CoreOptions::default(),
             broker: None,
             observer: StateObserver::default(),
             balancer: None,
@@ -246,7 +250,8 @@ impl Sim {
         let seed = state.start ^ self.latency_model.seed();
         let stored_state = state.disk.open();
         state.observer = StateObserver::default();
-        state.broker = Some(Replica::new(now, state.settings.clone(), stored_state, seed));
+        let settings = state.settings.clone();
+        state.broker = Some(Replica::with_options(now, settings, state.core, stored_state, seed));
         self.apply_outputs(node, Vec::new());
         if self.nodes[node.0].disk.full().is_some() {
             self.send_store_full(node);

@@ -129,7 +129,8 @@ impl World {
         self.sim.close_ports();
         for (_, host, broker) in system.brokers() {
             let ports: Vec<_> = broker.listen.iter().map(std::net::SocketAddr::port).collect();
-            self.sim.set_node(host.name.clone(), &ports, broker.settings.clone());
+            let node = self.sim.set_node(host.name.clone(), &ports, broker.settings.clone());
+            self.sim.nodes[node.0].core = broker.conf.origins.settings.core;
         }
         for node in system.hosts.iter().flat_map(|host| &host.nodes) {
             if let Role::Balancer(balancer) = &node.role {

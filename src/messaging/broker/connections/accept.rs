@@ -20,7 +20,7 @@ use crate::broker::sessions::queue::Accepts;
 use crate::broker::sessions::session::Session;
 use crate::broker::settings::Limits;
 use crate::broker::settings::differences::Difference;
-use crate::broker::storage::durable::{Expiry, Record, SessionKind};
+use crate::broker::storage::durable::{BACKLOG, Expiry, Record, SessionKind};
 use crate::defect;
 use crate::defect::Defect;
 use crate::mqtt::codec::MAX_PACKET_SIZE;
@@ -203,6 +203,9 @@ impl Broker {
             self.check_client_limit(false)?;
             let prefix = self.client_prefix(conn, connect);
             return Ok(self.new_client_id(&prefix));
+        }
+        if client_id.as_str() == BACKLOG {
+            return Err((Reason::ClientIdentifierNotValid, Refusal::ClientIdOfBacklog));
         }
         let existing = self.sessions.find(&client_id);
         self.check_client_limit(existing.is_some())?;

@@ -106,6 +106,8 @@ pub(crate) struct Connection {
     pub is_for_http: bool,
     /// A message that a bridge must deliver before its acknowledgement is sent.
     pub awaited_delivery: Option<MessageId>,
+    /// The computed messages with QoS 0 that are sent, but may not have reached its socket.
+    pub unwritten: Vec<MessageId>,
 }
 
 impl Connection {

@@ -31,6 +31,7 @@ use crate::broker::event::Event;
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::io::Output;
 use crate::broker::timers::Timer;
+use crate::mqtt::packet::Publish;
 use crate::mqtt::{ClientId, Direction, Packet, QoS, Reason, Topic};
 
 /// How long a congested subscriber may make no progress.
@@ -62,7 +63,8 @@ const PACKET_BYTES: usize = size_of::<Packet>();
 
 impl Broker {
     /// The session that a packet must wait for: for a PUBLISH a congested subscriber, and for a
-    /// CONNECT the client's own session, while its last connection has blocked packets.
+    /// CONNECT the client's own session, while its last connection has blocked packets. A PUBLISH
+    /// that waits for room in the backlog also names its own session.
     pub(in crate::broker) fn blocked_by(
         &mut self,
         conn: ConnId,
@@ -70,6 +72,7 @@ impl Broker {
     ) -> Option<SessionKey> {
         match packet {
             Packet::Connect(connect) => self.closing_session(&connect.client_id),
+            Packet::Publish(publish) if self.waits_for_backlog(publish) => self.session_of(conn),
             Packet::Publish(publish) if !self.flow.congested.is_empty() => {
                 if self.commits.refusal().is_some() {
                     return None;
@@ -91,6 +94,10 @@ impl Broker {
             }
             _ => None,
         }
+    }
+
+    fn waits_for_backlog(&self, publish: &Publish) -> bool {
+        self.backlog.is_full() && !self.flow.shutting_down && !publish.topic.is_dollar()
     }
 
     /// The first congested subscriber of a topic. A shared subscription counts only if no connected member is free.
@@ -236,13 +243,16 @@ impl Broker {
         let writable = session.conn.map(|conn| self.is_writable(conn));
         // Congestion begins at half of the queue's limit, and ends below a quarter.
         let is_full = session.outgoing.is_filled_to(limits, if was_congested { 4 } else { 2 });
-        let is_congested = writable == Some(false) || writable == Some(true) && is_full;
+        // A subscriber cannot read what the broker has not computed yet.
+        let is_held = session.outgoing.next_queued().is_some_and(|next| self.backlog.holds(next));
+        let is_congested = writable == Some(false) || writable == Some(true) && is_full && !is_held;
         if !was_congested && !is_congested && !session.slow {
             return;
         }
         if session.slow {
             // A slow subscriber, for which nobody waits, stays so until it has read its queue.
-            self.sessions[key].slow = writable != Some(true) || session.outgoing.has_waiting();
+            let is_behind = session.outgoing.has_waiting() && !is_held;
+            self.sessions[key].slow = writable != Some(true) || is_behind;
         } else if was_congested && !is_congested {
             self.clear_congested(key);
         } else if !was_congested && limits.waits_for_subscribers() && !self.flow.shutting_down {
@@ -365,6 +375,9 @@ impl Broker {
     /// only waiting for their turn.
     pub(in crate::broker) fn waits_for(&self, conn: Option<ConnId>) -> Option<ClientId> {
         let blocked = self.connections.get(&conn?)?.blocked.as_ref()?;
+        if self.backlog.is_full() && self.session_of(conn?) == Some(blocked.subscriber) {
+            return None;
+        }
         Some(self.sessions.get(blocked.subscriber)?.client.clone())
     }
 }

@@ -19,6 +19,9 @@ pub struct Inventory {
     /// The stored sessions that the broker has ended at its start because of new settings, with their queues' lengths.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discarded: Vec<(ClientId, usize)>,
+    /// The messages that a broker with `work_ms` computes again, and gives to new subscribers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub backlog: Vec<MessageDigest>,
 }
 
 /// The first items of a list, and the number of the others.

@@ -82,7 +82,9 @@ impl Broker {
         retained.items.sort_by_key(|message| message.number);
         retained.left_out = self.retained.count().saturating_sub(retained.items.len());
         let next_message = Some(MessageId(self.next_message));
-        Inventory { sessions, retained, next_message, discarded: self.discarded_at_start.clone() }
+        let discarded = self.discarded_at_start.clone();
+        let backlog = self.backlog.restored().map(MessageDigest::of).collect();
+        Inventory { sessions, retained, next_message, discarded, backlog }
     }
 
     fn list_session(

@@ -44,6 +44,8 @@ impl Broker {
             })
             .collect();
         sessions.sort_by(|a, b| a.client.cmp(&b.client));
+        let mut topics = self.retained.table.clone();
+        topics.backlog = self.backlog.len();
         Status {
             retained: self.retained.count(),
             retained_messages: self.retained.sample(MAX_RETAINED),
@@ -52,7 +54,7 @@ impl Broker {
             sessions,
             bridges: self.bridges.iter().map(|bridge| self.bridge_status(bridge)).collect(),
             role: None,
-            topics: self.retained.table.clone(),
+            topics,
         }
     }
 }

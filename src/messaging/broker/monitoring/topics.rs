@@ -30,6 +30,9 @@ pub struct TopicTable {
     /// How many sessions and queued messages a standby has in its copy. It has no [`Status::sessions`](crate::broker::Status).
     #[doc(hidden)]
     pub copy: CopyCounts,
+    /// How many messages a broker with `work_ms`, or its standby, has not cleared.
+    #[doc(hidden)]
+    pub backlog: usize,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

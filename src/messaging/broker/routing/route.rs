@@ -85,6 +85,9 @@ impl Broker {
         numbered: &NumberedMessage,
         origin: Option<&Publisher>,
     ) -> bool {
+        if origin.is_some() {
+            self.add_to_backlog(numbered);
+        }
         if numbered.message.retain && self.settings.limits.retain_available {
             self.retain(numbered, origin);
         }

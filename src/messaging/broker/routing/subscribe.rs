@@ -34,6 +34,7 @@ impl Broker {
         let identifier = packet.properties.subscription_identifier();
         let mut reasons = Vec::with_capacity(packet.filters.len());
         let mut with_retained = Vec::with_capacity(packet.filters.len());
+        let mut with_backlog = Vec::new();
         if self.is_for_http(conn) && !self.settings.sys_interval.is_zero() {
             // A client that stands for an HTTP request cannot wait for the next `$SYS` update.
             self.update_statistics();
@@ -60,6 +61,9 @@ impl Broker {
                 let client = self.sessions[key].client.clone();
                 self.emit_event(Event::Subscribed { client, filter: filter.clone(), qos });
             }
+            if refusal.is_none() && is_new && self.options.work.is_some() {
+                with_backlog.push((filter, subscription));
+            }
             if refusal.is_none()
                 && sends_retained(filter, *options, is_new)
                 && self.service_sends_retained(key, filter)
@@ -79,6 +83,9 @@ impl Broker {
         if packet.filters.iter().any(|(filter, _)| cluster::is_for_notices(filter)) {
             // The subscriber is another node, which asks who is connected here.
             self.announce_clients(key);
+        }
+        for (filter, subscription) in with_backlog {
+            self.deliver_backlog(key, filter, subscription);
         }
         let mut room = if self.is_writable(conn) { MAX_BURST_BYTES } else { 0 };
         for (filter, subscription) in with_retained {

@@ -81,7 +81,7 @@ impl Broker {
         if options.refusable && self.exceeds_memory_limit(numbered) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::Memory);
         }
-        match self.offer(key, numbered, options, ready) {
+        match self.offer(key, numbered, options, ready && !self.backlog.holds(numbered)) {
             OfferResult::Send(packet) => {
                 // A broker that stops could not complete a QoS 2 handshake.
                 let has_time = !self.is_stopping || qos < QoS::ExactlyOnce;
@@ -158,7 +158,8 @@ impl Broker {
         let outgoing = &session.outgoing;
         let size = numbered.message.size_bytes();
         let queues_qos0 = limits.queue_qos0_messages && session.persistent;
-        let pauses = conn.is_some() && (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
+        let is_paused = (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
+        let pauses = conn.is_some() && (is_paused || self.backlog.holds(numbered));
         if pauses && outgoing.is_full_for_qos_0(size) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);
         }
@@ -225,6 +226,9 @@ impl Broker {
             let connections = &self.connections;
             let settings = &self.settings;
             let Session { login, client, outgoing, persistent, .. } = &mut self.sessions[key];
+            if outgoing.next_queued().is_some_and(|next| self.backlog.holds(next)) {
+                return;
+            }
             let client = &*client;
             let mut commits =
                 SessionCommits { buffer: &mut self.commits, client, persistent: *persistent };
@@ -242,6 +246,9 @@ impl Broker {
             match outgoing.next_packet(&self.settings.limits, self.now, refusal, &mut commits) {
                 None => return,
                 Some(NextPacket::Send(packet, info)) => {
+                    if self.options.work.is_some() {
+                        self.note_unwritten(conn, &packet, info.message);
+                    }
                     self.send_message(conn, packet, info, true);
                 }
                 Some(NextPacket::Dropped(numbered, qos, reason)) => {

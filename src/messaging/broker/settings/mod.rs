@@ -66,6 +66,14 @@ impl Settings {
     }
 }
 
+/// The options of the core for which [`Settings`], a released type, has no field.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[non_exhaustive]
+pub struct CoreOptions {
+    /// `work_ms`: how long the broker computes on each message, at least and at most.
+    pub work: Option<(Duration, Duration)>,
+}
+
 /// When a broker like mosquitto saves its state, in addition to a proper stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Autosave {

@@ -12,6 +12,10 @@ use std::time::Duration;
 use crate::defect::{self, Defect};
 use crate::mqtt::{ClientId, Filter, Message, PacketId, QoS, Topic};
 
+/// The id of the session whose queue is the backlog of a broker that computes. It exists only
+/// while that has messages.
+pub(crate) const BACKLOG: &str = "$backlog";
+
 /// Number of a message in its broker. The upper bits count the starts of the broker, so no number
 /// is used twice.
 #[derive(
@@ -303,6 +307,16 @@ impl StoredState {
             Record::Clear { .. } => *self = Self { role: self.role, ..Self::default() },
             Record::Role(role) => self.role = *role,
         }
+    }
+
+    /// The sessions of clients and bridges, without the one that has the backlog.
+    pub(crate) fn real_sessions(&self) -> impl Iterator<Item = (&ClientId, &StoredSession)> {
+        self.sessions.iter().filter(|(client, _)| client.as_str() != BACKLOG)
+    }
+
+    /// The queue of the backlog; none if that is empty.
+    pub(crate) fn backlog(&self) -> Option<&BTreeMap<u64, StoredDelivery>> {
+        self.sessions.get(&ClientId::new(BACKLOG)).map(|session| &session.deliveries)
     }
 
     fn session(&mut self, client: &ClientId) -> &mut StoredSession {

@@ -3,6 +3,7 @@
 //! bridges.
 
 mod access;
+mod backlog;
 mod bridges;
 mod clock;
 mod connections;

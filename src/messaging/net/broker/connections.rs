@@ -49,10 +49,11 @@ impl Connections {
         level: Option<ProtocolLevel>,
         client: ClientInfo,
         stream: ResettableStream,
+        high_water: usize,
     ) -> (ConnId, Arc<Outbox>) {
         self.last_id += 1;
         let conn = ConnId(self.last_id);
-        let outbox = Arc::new(Outbox::new(stream));
+        let outbox = Arc::new(Outbox::new(stream, high_water));
         let open = OpenConnection {
             level,
             client,

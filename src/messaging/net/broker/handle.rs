@@ -14,6 +14,7 @@ use tokio::task::JoinHandle;
 
 use super::durable_store::{OpenStore, StoreReporter};
 use super::inbox::{Inbox, InternalEvent, InternalSender, LocalConnector};
+use super::outbox::HIGH_WATER_BYTES;
 use super::owner::{BrokerControl, Owner, OwnerState};
 use super::password_checker::PasswordChecker;
 use super::ports::{Listener, Ports};
@@ -21,7 +22,7 @@ use super::tasks::Tasks;
 use crate::balancer::CHECK_CLIENT;
 use crate::broker::StateChange;
 use crate::broker::durable::StoredState;
-use crate::broker::{Event, Input, Settings, Status};
+use crate::broker::{CoreOptions, Event, Input, Settings, Status};
 use crate::mqtt::ClientId;
 use crate::mqtt::Topic;
 use crate::net::clock::Clock;
@@ -117,7 +118,7 @@ impl BrokerHandle {
     /// # Errors
     /// When a listener cannot be used, or the store's thread cannot be started.
     pub fn start(options: StartOptions) -> io::Result<Self> {
-        Self::start_with(options, None, None)
+        Self::start_with(options, CoreOptions::default(), None, None)
     }
 
     /// Starts a broker as [`Self::start`] does. `text_hold` is where clients with `protocol text`
@@ -126,6 +127,7 @@ impl BrokerHandle {
     #[doc(hidden)]
     pub fn start_with(
         options: StartOptions,
+        core: CoreOptions,
         text_hold: Option<Arc<TextHold>>,
         on_change: Option<StateHandler>,
     ) -> io::Result<Self> {
@@ -156,7 +158,15 @@ impl BrokerHandle {
             name: options.name.clone(),
             max_packet_size: options.settings.limits.max_packet_size,
             passwords: Arc::new(PasswordChecker::new(Arc::clone(&options.settings.access))),
-            broker: Replica::new(now, options.settings, options.stored_state, options.seed),
+            // A broker that computes clears a message only when it is written.
+            high_water: if core.work.is_some() { 0 } else { HIGH_WATER_BYTES },
+            broker: Replica::with_options(
+                now,
+                options.settings,
+                core,
+                options.stored_state,
+                options.seed,
+            ),
             clock: options.clock,
             route: options.route,
             text_hold: text_hold.map(HoldSwitch),

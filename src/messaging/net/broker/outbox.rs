@@ -8,7 +8,7 @@
 //! owner: put --------------------------------> stream
 //!         |                                       ^
 //!         +--> [ staged | being written ] --------+ connection's task
-//!          over HIGH_WATER_BYTES: stalled, then down to LOW_WATER_BYTES: drained
+//!          over the high water mark: stalled, then down to a quarter: drained
 //! ```
 //!
 //! The lock is held only to move a buffer, never across an await.
@@ -19,11 +19,8 @@ use tokio::sync::Notify;
 
 use crate::net::transport::stream::ResettableStream;
 
-/// A connection with more than this many bytes to write is stalled.
-const HIGH_WATER_BYTES: usize = 1024 * 1024;
-
-/// A stalled connection with no more than this many bytes to write has drained.
-const LOW_WATER_BYTES: usize = HIGH_WATER_BYTES / 4;
+/// The usual value of [`Outbox::high_water`].
+pub(super) const HIGH_WATER_BYTES: usize = 1024 * 1024;
 
 /// An empty buffer with a larger capacity, in bytes, is freed.
 const MAX_IDLE_CAPACITY: usize = 64 * 1024;
@@ -32,6 +29,8 @@ const MAX_IDLE_CAPACITY: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct Outbox {
     pub(in crate::net) stream: ResettableStream,
+    /// With more bytes to write, the connection is stalled. With a quarter of them, it has drained.
+    high_water: usize,
     state: Mutex<State>,
     /// Notified when there are bytes to write, or the owner closes. One task waits.
     filled: Notify,
@@ -75,9 +74,10 @@ pub(super) enum Action {
 }
 
 impl Outbox {
-    pub(in crate::net) fn new(stream: ResettableStream) -> Self {
+    pub(in crate::net) fn new(stream: ResettableStream, high_water: usize) -> Self {
         Self {
             stream,
+            high_water,
             state: Mutex::default(),
             filled: Notify::new(),
             resumed: Notify::new(),
@@ -111,7 +111,7 @@ impl Outbox {
         } else {
             state.staged.extend_from_slice(bytes);
         }
-        let newly_stalled = !state.stalled && state.pending > HIGH_WATER_BYTES;
+        let newly_stalled = !state.stalled && state.pending > self.high_water;
         state.stalled |= newly_stalled;
         drop(state);
         reset_buffer(bytes);
@@ -158,7 +158,7 @@ impl Outbox {
         if !state.stalled {
             return Progress::Normal;
         }
-        state.stalled = state.pending > LOW_WATER_BYTES;
+        state.stalled = state.pending > self.high_water / 4;
         if state.stalled { Progress::Stalled } else { Progress::Drained }
     }
 
@@ -198,6 +198,8 @@ mod tests {
     use crate::net::transport::pipe::Pipe;
     use crate::net::transport::stream::Stream;
 
+    const LOW_WATER_BYTES: usize = 256 * 1024;
+
     fn bytes(count: usize) -> BytesMut {
         BytesMut::from(&vec![b'x'; count][..])
     }
@@ -205,7 +207,8 @@ mod tests {
     /// Also returns the other end of the connection.
     fn outbox() -> (Outbox, Pipe) {
         let (near, far) = Pipe::pair();
-        (Outbox::new(ResettableStream { stream: Stream::Pipe(near), reset: Arc::default() }), far)
+        let stream = ResettableStream { stream: Stream::Pipe(near), reset: Arc::default() };
+        (Outbox::new(stream, HIGH_WATER_BYTES), far)
     }
 
     /// The other side does not read, so all bytes must wait.

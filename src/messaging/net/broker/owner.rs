@@ -70,6 +70,8 @@ pub(super) struct Owner {
     pub(in crate::net) clock: Clock,
     /// In bytes.
     pub(in crate::net) max_packet_size: usize,
+    /// How many unwritten bytes a connection may have before the core is told that it is stalled.
+    pub(super) high_water: usize,
     pub(super) passwords: Arc<PasswordChecker>,
     pub(in crate::net) route: Route,
     /// Lets in the clients with `protocol text` that wait for this standby to take over.
@@ -448,7 +450,7 @@ impl Owner {
         let needs_password = level.is_none() && client.user.is_none();
         let reset = Arc::clone(&self.tasks.killed);
         let stream = ResettableStream { stream, reset };
-        let (conn, outbox) = self.state.connections.open(level, client, stream);
+        let (conn, outbox) = self.state.connections.open(level, client, stream, self.high_water);
         let task = ConnectionTask {
             conn,
             outbox,

@@ -30,7 +30,7 @@ use crate::balancer::CHECK_CLIENT;
 use crate::broker::transport::Protocol;
 use crate::broker::{Settings, Transport, http};
 use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{ClientId, Message, Packet, Properties, QoS, Topic};
+use crate::mqtt::{BridgeRules, ClientId, Direction, Message, Packet, Properties, QoS, Topic};
 use crate::net::transport::query::QueryClient;
 
 /// What the answers say of the broker's settings.
@@ -40,6 +40,8 @@ pub(super) struct BrokerFacts {
     bridges: Vec<BridgeFacts>,
     /// The setting `message_size_limit`.
     max_payload_bytes: usize,
+    /// Whether its variables switch the broker off, so that no client can subscribe.
+    is_disabled: bool,
 }
 
 #[derive(Clone)]
@@ -47,6 +49,7 @@ struct BridgeFacts {
     name: String,
     /// Where the bridge publishes whether it is connected, as `1` or `0`.
     state_topic: String,
+    rules: BridgeRules,
 }
 
 /// A listener, as mosquitto describes it.
@@ -105,6 +108,7 @@ struct PublishAnswer {
 /// user may not read it.
 #[derive(Serialize, ToSchema)]
 struct BrokerStatus {
+    /// False with `MQTT_BROKER_ENABLED=false`.
     running: bool,
     version: Option<String>,
     uptime_s: Option<u64>,
@@ -224,8 +228,11 @@ async fn publish(
     (status = 401, description = "The broker does not accept the user.", body = ErrorBody),
     (status = 503, description = "The broker does not work.", body = ErrorBody),
 ))]
-async fn broker_status(client: RequestClient) -> Result<Json<BrokerStatus>, Error> {
-    Ok(Json(BrokerStatus::of(&client.statistics().await?)))
+async fn broker_status(
+    client: RequestClient,
+    Extension(facts): Extension<Arc<BrokerFacts>>,
+) -> Result<Json<BrokerStatus>, Error> {
+    Ok(Json(BrokerStatus::of(&facts, &client.statistics().await?)))
 }
 
 /// The state of the broker and its bridges
@@ -240,7 +247,7 @@ async fn status(
 ) -> Result<Json<Status>, Error> {
     let statistics = client.statistics().await?;
     Ok(Json(Status {
-        broker: BrokerStatus::of(&statistics),
+        broker: BrokerStatus::of(&facts, &statistics),
         bridges: facts.bridge_statuses(&statistics),
     }))
 }
@@ -394,6 +401,7 @@ impl BrokerFacts {
         listeners: &[(u16, &Transport)],
         text_indexes: &BTreeSet<usize>,
         settings: &Settings,
+        is_disabled: bool,
     ) -> Self {
         let listeners = listeners.iter().enumerate().map(|(at, (port, transport))| ListenerFacts {
             port: *port,
@@ -410,6 +418,7 @@ impl BrokerFacts {
         let bridges = settings.bridges.iter().map(|bridge| BridgeFacts {
             name: bridge.name.clone(),
             state_topic: bridge.notification_topic().to_string(),
+            rules: bridge.rules.clone(),
         });
         Self {
             listeners: listeners.collect(),
@@ -418,11 +427,23 @@ impl BrokerFacts {
                 0 => usize::MAX,
                 limit => limit,
             },
+            is_disabled,
         }
     }
 
+    /// Refuses a message that can reach nobody: the broker is disabled, and no bridge takes it.
+    fn check_has_way(&self, topic: &Topic) -> Result<(), Error> {
+        let takes_it = |bridge: &BridgeFacts| bridge.rules.forward(Direction::Out, topic).is_some();
+        let has_bridge = http::is_for_bridge(topic) || self.bridges.iter().any(takes_it);
+        if !self.is_disabled || has_bridge {
+            return Ok(());
+        }
+        let text = format!("the broker is not running, and no bridge forwards {topic}");
+        Err(Error::new(StatusCode::SERVICE_UNAVAILABLE, text))
+    }
+
     fn bridge_statuses(&self, statistics: &Statistics) -> Vec<BridgeStatus> {
-        let statuses = self.bridges.iter().map(|BridgeFacts { name, state_topic }| {
+        let statuses = self.bridges.iter().map(|BridgeFacts { name, state_topic, .. }| {
             let queued = statistics.get(&format!("$SYS/broker/connection/{name}/queued"));
             BridgeStatus {
                 name: name.clone(),
@@ -467,16 +488,17 @@ impl BrokerFacts {
             let text = format!("a payload has at most {} bytes here", self.max_payload_bytes);
             return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
+        self.check_has_way(&topic)?;
         Ok(Message::new(topic, payload, qos, retain))
     }
 }
 
 impl BrokerStatus {
-    fn of(statistics: &Statistics) -> Self {
+    fn of(facts: &BrokerFacts, statistics: &Statistics) -> Self {
         let text = |name: &str| statistics.get(&format!("$SYS/broker/{name}"));
         let count = |name: &str| number(text(name)?);
         Self {
-            running: true,
+            running: !facts.is_disabled,
             version: text("version").cloned(),
             uptime_s: count("uptime"),
             connected_clients: count("clients/connected"),

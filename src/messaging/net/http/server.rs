@@ -77,8 +77,9 @@ impl Api {
         listeners: &[(u16, &Transport)],
         text_indexes: &BTreeSet<usize>,
         settings: &Settings,
+        is_disabled: bool,
     ) -> io::Result<Self> {
-        let router = full_router(BrokerFacts::of(listeners, text_indexes, settings));
+        let router = full_router(BrokerFacts::of(listeners, text_indexes, settings, is_disabled));
         let runtime = Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("http")

@@ -183,6 +183,11 @@ impl Place {
         HeldMessage { hold: Arc::clone(&self.hold), is_passed_on: false }
     }
 
+    /// Whether the broker serves clients.
+    pub(super) fn is_serving(&self) -> bool {
+        self.hold.state.lock().phase == Phase::Serving
+    }
+
     /// Gets a turn among the subscribers, too.
     pub(super) fn join_subscribers(&self) {
         let key = (Rank::Subscribe, self.number);

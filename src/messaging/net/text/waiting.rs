@@ -106,10 +106,11 @@ impl HeldInput {
         time: Duration,
     ) -> Result<Self, NotAdmitted> {
         let mut is_open = true;
+        let mut kept_until = Instant::now();
         loop {
             let expiry = match self.lines.front() {
-                Some(oldest) => Some(oldest.until),
-                None => self.unfinished.map(|line| line.until),
+                Some(oldest) => Some(oldest.until.max(kept_until)),
+                None => self.unfinished.map(|line| line.until.max(kept_until)),
             };
             tokio::select! {
                 biased;
@@ -117,6 +118,11 @@ impl HeldInput {
                     return if is_admitted { Ok(self) } else { Err(NotAdmitted::Ended) };
                 }
                 () = sleep_until(expiry.unwrap_or_else(Instant::now)), if expiry.is_some() => {
+                    // After a takeover, the turns before this one may take long.
+                    if self.place.is_serving() {
+                        kept_until = Instant::now() + time;
+                        continue;
+                    }
                     if self.lines.is_empty() {
                         write_error(client, &NotAdmitted::Expired.to_string()).await;
                         return Err(NotAdmitted::Expired);
@@ -282,6 +288,21 @@ mod tests {
         switch.set_serving(true);
         let held = task.await.expect("no panic").expect("its turn");
         assert_eq!((held.filters.len(), held.lines.len()), (1, 0));
+    }
+
+    #[tokio::test]
+    async fn a_line_does_not_expire_while_it_waits_for_its_turn() {
+        let switch = HoldSwitch(TextHold::with_limits(Duration::from_millis(10), LINE_LIMIT));
+        switch.set_serving(true);
+        let (_first_client, first) = client(&switch.0, "").await;
+        let first = first.await.expect("no panic").expect("its turn");
+        let (_second_client, second) = client(&switch.0, "PUBLISH|a|2\n").await;
+        while switch.0.held_messages() + switch.0.take_dropped() == 0 {
+            tokio::task::yield_now().await;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        drop(first);
+        assert_eq!(second.await.expect("no panic").expect("its turn").lines.len(), 1);
     }
 
     #[tokio::test]

@@ -8,7 +8,7 @@ mod connection;
 mod copy;
 mod takeover;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::LINK;
@@ -16,7 +16,8 @@ use super::link::{LinkMessage, Receiver, Sender};
 use crate::broker::durable::StoredRole;
 use crate::broker::status::Role;
 use crate::broker::{
-    Broker, ConnId, Event, Input, MessageId, Output, Record, Settings, Standby, Status, StoredState,
+    Broker, ConnId, CoreOptions, Event, Input, MessageId, Output, Record, Settings, Standby,
+    Status, StoredState,
 };
 
 /// A takeover adds so many starts that the numbers of messages of both machines stay different.
@@ -33,6 +34,7 @@ const NEVER_CONFIRMED: u64 = u64::MAX;
 #[derive(Debug, Clone)]
 pub struct Pair {
     settings: Settings,
+    core: CoreOptions,
     options: Standby,
     seed: u64,
     now: Duration,
@@ -169,6 +171,7 @@ impl Pair {
     pub(super) fn new(
         now: Duration,
         settings: Settings,
+        core: CoreOptions,
         options: Standby,
         state: StoredState,
         seed: u64,
@@ -178,6 +181,7 @@ impl Pair {
             state.role.is_standby || options.is_standby && state.role.taken_over_after.is_none();
         Self {
             settings,
+            core,
             seed,
             now,
             ahead: Duration::ZERO,
@@ -249,9 +253,11 @@ impl Pair {
     fn status_of_copy(&self) -> Status {
         let retained = self.state.retained.keys().filter(|topic| !topic.is_dollar()).count();
         let mut status = Status { retained, ..Status::default() };
-        let sessions = self.state.sessions.values();
-        status.topics.copy.sessions = sessions.len();
-        status.topics.copy.queued = sessions.map(|session| session.deliveries.len()).sum();
+        for (_, session) in self.state.real_sessions() {
+            status.topics.copy.sessions += 1;
+            status.topics.copy.queued += session.deliveries.len();
+        }
+        status.topics.backlog = self.state.backlog().map_or(0, BTreeMap::len);
         status
     }
 

@@ -117,7 +117,8 @@ impl Pair {
         }
         let now = self.now + self.ahead;
         let seed = self.seed ^ u64::from(self.state.role.start_count);
-        self.broker = Some(Broker::new(now, self.settings.clone(), &self.state, seed));
+        let settings = self.settings.clone();
+        self.broker = Some(Broker::with_options(now, settings, self.core, &self.state, seed));
         let reason = self.disk_full.clone();
         self.forward(Input::StoreFull { reason });
     }

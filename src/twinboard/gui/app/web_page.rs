@@ -550,10 +550,10 @@ mod tests {
         let system = Arc::new(spec.to_system().expect("a system"));
         let mut world =
             twinboard_execution::world::sim::World::new(system, spec.seed).expect("a world");
-        world.run_until(Duration::from_secs(40));
+        world.run_until(Duration::from_secs(50));
         let processed =
             world.program_states().find_map(|(_, state)| state.shown.number("received"));
-        assert_eq!(processed, Some(250));
+        assert_eq!(processed, Some(400));
     }
 
     #[test]

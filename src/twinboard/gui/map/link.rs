@@ -204,7 +204,7 @@ fn usual_label(
         && let Some(replication) = Replication::of(cx, &cable.name)
     {
         let notes = replication.texts().iter().map(|text| (*text).to_owned()).collect();
-        (label("replication", notes), true)
+        (label(Replication::title(&cx.system, &cable.name), notes), true)
     } else if bridges.len() > 1 {
         // These are two peers.
         (label("", Vec::new()), false)

@@ -1,7 +1,7 @@
 //! Puts into words the state of a primary and its [`standby`](twinboard_messaging::standby). Texts "in ever fewer
 //! words" run from the longest form to the shortest; a view picks what fits.
 
-use twinboard_configuration::system::CableName;
+use twinboard_configuration::system::{CableName, System};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
 use twinboard_messaging::broker::status::Role;
@@ -48,6 +48,19 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
         None => (&["Serves no clients"], Level::Normal),
     };
     Some((texts.iter().map(|text| (*text).to_owned()).collect(), level))
+}
+
+/// How many messages a broker with `work_ms`, or its standby, has not cleared, in ever fewer words.
+pub(crate) fn backlog(snapshot: &Snapshot, host: &HostView) -> Vec<String> {
+    let Some(table) = snapshot.lab.topics.get(&host.name) else {
+        return vec!["Computes nothing".to_owned()];
+    };
+    let held = format!("Holds {}", counted(table.backlog, "message"));
+    let purpose = match host.broker().and_then(role_now) {
+        Some(Role::Standby { .. }) => "for a takeover",
+        _ => "to compute",
+    };
+    vec![format!("{held} {purpose}"), held]
 }
 
 /// How many messages a standby holds or has dropped from text clients, which send plain lines
@@ -113,6 +126,15 @@ impl Replication {
         } else {
             Self::Broken
         })
+    }
+
+    /// What the link on this cable is called.
+    pub(crate) fn title(system: &System, cable: &CableName) -> &'static str {
+        let computes = system.brokers().any(|(.., broker)| {
+            broker.settings.standby.as_ref().is_some_and(|it| it.cable == cable.as_str())
+                && broker.conf.origins.settings.core.work.is_some()
+        });
+        if computes { "replication: copy, clear" } else { "replication" }
     }
 
     /// The state of the link in a long form and in a short one.

@@ -244,7 +244,9 @@ fn the_header_names_a_part_that_cannot_connect_and_a_pair_that_does_not_serve() 
 
 #[test]
 fn jobs_that_a_stopped_worker_has_not_processed_are_not_called_none_lost() {
-    let mut lab = SimLab::of(&changed("primary-backup", &[("rate = 10", "rate = 0")]));
+    let mut folder = fixtures::pair_with_slow_worker();
+    folder.files.values_mut().for_each(|text| *text = text.replace("rate = 10", "rate = 0"));
+    let mut lab = SimLab::of(&folder);
     lab.execute(Command::Publish { program: program("sensor"), count: 200 });
     let snapshot = lab.act("worker", Action::Stop).snapshot();
     let (_, worker) = snapshot.program(&program("worker")).expect("the worker");

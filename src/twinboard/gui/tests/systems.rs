@@ -5,6 +5,7 @@ use egui_kittest::kittest::Queryable;
 use twinboard_configuration::conf::builtin;
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::run::timeline::{Controller, Timeline};
+use twinboard_execution::verdict::account::Outcome;
 
 use super::*;
 
@@ -92,6 +93,113 @@ fn a_standby_shows_its_takeover_and_who_delivered_the_numbers() {
 }
 
 #[test]
+fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
+    let mut lab = SimLab::builtin("primary-backup");
+    lab.act("sensor", Action::Stop);
+    let app = TestApp::new(&lab.snapshot());
+    let painted = app.painted();
+    for text in [
+        "Holds 0 messages to compute",
+        "Holds 0 messages for a takeover",
+        "text 8081",
+        "copy, clear",
+    ] {
+        assert!(painted.iter().any(|it| it.ends_with(text)), "{text}: {painted:?}");
+    }
+    lab.console("mosquitto_pub -p 1883 -t other -q 1 -m 249");
+    let mut app = TestApp::new(&lab.snapshot());
+    app.click("Packets");
+    let paints = |app: &TestApp, text: &str| app.painted().contains(&text);
+    assert!(paints(&app, "copy 249") && paints(&app, "clear"), "{:?}", app.painted());
+    assert!(!paints(&app, "stored") && !paints(&app, "update"));
+    app.write("Filter packets", "stored");
+    assert!(paints(&app, "stored") && !paints(&app, "clear"), "{:?}", app.painted());
+
+    let mut app = running("primary-backup");
+    app.click("Console");
+    app.write("Line of the console", "mosquitto_pub -p 1883 -t topicC -q 1 -m text");
+    app.press(egui::Key::Enter);
+    app.frames(30);
+    assert!(app.painted().iter().any(|it| it.starts_with("topicC: ")), "{:?}", app.painted());
+
+    let mut app = running("primary-backup");
+    let held =
+        |snapshot: &Snapshot| snapshot.lab.topics.values().map(|it| it.backlog).collect::<Vec<_>>();
+    while !matches!(held(&app.snapshot())[..], [2, 2]) {
+        assert!(app.snapshot().now.as_secs() % 1000 < 40, "no backlog has formed");
+        app.frames(1);
+    }
+    app.frames(0);
+    assert!(app.painted().iter().any(|it| it.starts_with("Holds ") && !it.starts_with("Holds 0")));
+}
+
+#[test]
+fn a_message_of_a_readme_shows_at_its_subscribers_and_is_no_mistake() {
+    let login = "-u web -P secret";
+    for (system, options, topic, payload, subscribers) in [
+        ("gateway", format!("-p 1883 {login}"), "test/topic", "Hello", 1),
+        ("gateway", format!("-p 1883 {login}"), "orders", "one pizza", 1),
+        ("cluster", "-p 1884".to_owned(), "test/hello", "Hello from node2!", 2),
+        ("redundant-tree", "-p 1883".to_owned(), "test/topic", "Hello from parent", 4),
+    ] {
+        let mut app = TestApp::playing(system, DESKTOP);
+        app.frames(30);
+        app.click("Console");
+        app.write(
+            "Line of the console",
+            &format!("mosquitto_pub {options} -t {topic} -m '{payload}'"),
+        );
+        app.press(egui::Key::Enter);
+        app.frames(30);
+        let painted = app.painted();
+        let shown = painted.iter().filter(|it| it.starts_with(&format!("{topic}: {payload}")));
+        assert_eq!(shown.count(), subscribers, "{system}: {painted:?}");
+        assert!(!app.shows_part("mistake"), "{system}");
+    }
+}
+
+#[test]
+fn a_burst_that_waits_for_the_backlog_is_not_called_missed() {
+    for qos in 0..=2 {
+        let mut folder = Folder::builtin("primary-backup").expect("built in");
+        let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
+        *scenario = scenario.replace("rate = 10", &format!("rate = 0\nqos = {qos}"));
+        let mut lab = SimLab::of(&folder);
+        lab.0.execute(Command::Publish { program: program("sensor"), count: 60 });
+        lab.wait(Duration::from_millis(100));
+        lab.0.execute(Command::Node { node: program("sensor"), action: Action::Kill });
+        for _ in 0..30 {
+            let account = lab.wait(Duration::from_millis(300)).snapshot().lab.account;
+            assert_eq!(account.count(Outcome::Missed), 0, "QoS {qos}: {account:?}");
+        }
+        let account = lab.snapshot().lab.account;
+        assert_eq!(account.count(Outcome::OnItsWay), 0, "QoS {qos}: {account:?}");
+        assert!(account.published >= 30, "QoS {qos}: {account:?}");
+    }
+}
+
+#[test]
+fn a_forbidden_message_is_not_counted_as_delivered() {
+    let mut lab = SimLab::builtin("gateway");
+    for (topic, count) in [("admin/reset", 0), ("orders", 1)] {
+        lab.console(&format!("mosquitto_pub -p 1883 -u web -P secret -t {topic} -m m"));
+        assert_eq!(lab.snapshot().lab.account.published, count, "{topic}");
+    }
+}
+
+#[test]
+fn a_crowded_map_shows_the_text_that_a_tally_has_got() {
+    let mut app = TestApp::playing("redundant-tree", LAPTOP);
+    app.frames(30);
+    app.click("Console");
+    app.write("Line of the console", "mosquitto_pub -p 1884 -t test/topic -m Hello");
+    app.press(egui::Key::Enter);
+    app.frames(30);
+    let painted = app.painted();
+    assert_eq!(painted.iter().filter(|it| **it == "1 received: Hello").count(), 4, "{painted:?}");
+}
+
+#[test]
 fn requests_have_their_status_in_the_packets_and_in_the_inspector() {
     let mut lab = SimLab::builtin("gateway");
     let mut app = TestApp::new(
@@ -157,6 +265,8 @@ fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
     app.select("Node 2's broker");
     app.click_all(&["Stop Node 2's broker", "Start Node 4", "Start Node 5"]);
     assert_eq!(up(&mut app), [true, false, true, true, true]);
+    app.frames(30);
+    app.expect(&["Node 2's broker is down"]);
     app.click_all(&["Stop Node 5", "Stop Node 4"]);
     assert_eq!(up(&mut app), [true, false, true, false, false]);
 }
@@ -164,7 +274,7 @@ fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
 #[test]
 fn a_sensor_that_has_finished_goes_on_at_its_rate() {
     let mut app = running("primary-backup");
-    app.frames(270);
+    app.frames(430);
     app.expect(&["Select Sensor: Finished"]);
     app.click("Continue Sensor on the map");
     app.frames(20);
@@ -173,7 +283,7 @@ fn a_sensor_that_has_finished_goes_on_at_its_rate() {
         .program(&program("sensor"))
         .and_then(|(_, sensor)| sensor.state.shown.number("published"));
     assert!(
-        (Some(270)..=Some(275)).contains(&published) && !app.shows_part("Finished"),
+        (Some(410)..=Some(425)).contains(&published) && !app.shows_part("Finished"),
         "{published:?}"
     );
 }

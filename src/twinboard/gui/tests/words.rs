@@ -136,7 +136,7 @@ fn a_tally_tells_received_messages_from_processed_and_numbered_ones() {
     lab.console("mosquitto_pub -t orders -m pizza");
     TestApp::new(&lab.snapshot()).expect(&["Select At parent: 1 received, 0 numbered"]);
 
-    let mut app = TestApp::playing("primary-backup", LAPTOP);
+    let mut app = TestApp::playing_files(fixtures::pair_with_slow_worker(), LAPTOP, None);
     wait(&mut app, 2);
     app.expect(&["Switch off the board that serves the clients"]);
     app.click("Stop Worker on the map");
@@ -181,7 +181,7 @@ fn new_clients_move_no_card_and_no_button_of_the_map() {
         for size in [BESIDE, LAPTOP] {
             let mut lab = SimLab::builtin(system);
             // A counter that finishes gets another button.
-            let before = lab.wait(Duration::from_secs(30)).snapshot();
+            let before = lab.wait(Duration::from_secs(50)).snapshot();
             let mut app = TestApp::sized(&before, size);
             let patterns = app.names().into_iter().filter_map(|name| match name.split_once(": ") {
                 Some((part, _)) if part.starts_with("Select ") => Some(format!("{part}: *")),

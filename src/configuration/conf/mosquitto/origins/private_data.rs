@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use twinboard_messaging::broker::CoreOptions;
+
 use crate::conf::advice::allow::AllowedLine;
 use crate::conf::advice::correction::Corrections;
 use crate::conf::mosquitto::plugin::Plugin;
@@ -18,6 +20,9 @@ pub struct MoreSettings {
     pub text_listeners: BTreeSet<usize>,
     /// Whether the clients of text listeners can connect while the broker is a standby.
     pub holds_text_clients: bool,
+    pub core: CoreOptions,
+    /// `MQTT_BROKER_ENABLED=false`, which no reload can change.
+    pub is_disabled: bool,
     pub plugins: Vec<Plugin>,
 }
 
@@ -29,10 +34,11 @@ impl MoreSettings {
 
     /// The options that have other values in `other`. Each needs a restart.
     pub fn changed_options(&self, other: &Self) -> Vec<&'static str> {
-        let Self { text_listeners, holds_text_clients, plugins: _ } = self;
+        let Self { text_listeners, holds_text_clients, core, is_disabled: _, plugins: _ } = self;
         let all = [
             ("protocol", *text_listeners != other.text_listeners),
             ("hold_text_clients", *holds_text_clients != other.holds_text_clients),
+            ("work_ms", core.work != other.core.work),
         ];
         all.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
     }

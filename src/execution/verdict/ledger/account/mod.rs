@@ -45,14 +45,13 @@ use self::reach::Reaches;
 use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
-use self::subscribers::Subscribers;
+use self::subscribers::{Login, Subscribers};
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Account, Outcome, SubscriberId, Uncounted};
 use crate::verdict::journey::{JourneyKey, Origin, Refusal};
-use crate::verdict::tracker::TrackedConnection;
 
 /// The ledger's part for the account.
 #[derive(Debug, Clone, Default)]
@@ -73,6 +72,8 @@ pub(super) struct Book {
     published: u64,
     /// When a command has last ended each program and each broker.
     node_ends: BTreeMap<NodeName, Duration>,
+    /// For each broker that computes: by when it accepts its next message, if any waits.
+    busy_until: BTreeMap<HostName, Duration>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
     /// Whether no items are opened, because nobody will read the account.
@@ -168,6 +169,11 @@ impl Ledger {
         }
         match &entry.event {
             Event::AccessLists(_) => self.book.reaches.invalidate(),
+            Event::Broker { board, event: BrokerEvent::Published { .. }, .. } => {
+                if let Some(most) = self.system.computing.get(board) {
+                    self.book.busy_until.insert(board.clone(), entry.at + *most + LOST_AFTER);
+                }
+            }
             Event::Node { node, action } => {
                 self.follow_frozen_subscriber(node, *action);
                 if matches!(
@@ -248,6 +254,9 @@ impl Ledger {
             self.book.uncounted.insert(Uncounted::DuringEdit);
         }
         let is_allowed = self.may(publisher, Action::Write, topic);
+        let login = self.tracker().connection(event.connection.number).map(Login::of);
+        let counts =
+            is_from_client && self.acl_allows(publisher, login.as_ref(), Action::Write, topic);
         let content = (publish.payload.clone(), topic.clone());
         // The numbers of a test publisher are unique, so an equal one is another attempt.
         let earlier = self.book.items.last_with(&content).filter(|key| {
@@ -260,7 +269,7 @@ impl Ledger {
         if key != journey {
             items.wake(key, None, subscribers);
         }
-        *published += u64::from(is_from_client && key == journey);
+        *published += u64::from(counts && key == journey);
         if !is_allowed {
             return;
         }
@@ -275,11 +284,15 @@ impl Ledger {
     /// broker has accepted that.
     fn was_never_accepted(&self, key: JourneyKey, publish: &PacketEvent) -> bool {
         let connection = self.tracker().connection(publish.connection.number);
-        if connection.is_none_or(TrackedConnection::may_be_resumed) {
-            return false;
-        }
+        let Some(connection) = connection.filter(|it| !it.may_be_resumed()) else { return false };
         let attempt = self.book.items.get(key).and_then(|message| message.attempts.last());
-        let Some(JourneyKey(first)) = attempt.map(|attempt| attempt.journey) else { return false };
+        let Some(Attempt { journey: JourneyKey(first), publisher, .. }) = attempt else {
+            return false;
+        };
+        let first = *first;
+        // A client without an id gets a new one with each connection.
+        let may_have_returned = connection.connect.client_id.as_str().is_empty()
+            && self.find_session(publisher).is_none_or(|it| !it.persistent && !it.is_online());
         let Some(record) = self.journeys.log().records.get(first) else { return false };
         let mut messages = record.messages.iter().filter_map(|key| self.messages.get(*key));
         if messages.any(|message| {
@@ -289,7 +302,7 @@ impl Ledger {
         }
 
         self.entries.get(first).and_then(|entry| entry.publish()).is_some_and(|(event, tried)| {
-            event.sender() == publish.sender()
+            (event.sender() == publish.sender() || may_have_returned)
                 && event.connection.number != publish.connection.number
                 && tried.packet_id.is_some()
         })

@@ -4,6 +4,7 @@
 
 use std::cell::OnceCell;
 
+use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{self, QoS};
 use twinboard_messaging::program::console;
@@ -359,7 +360,7 @@ impl Walk<'_> {
         // With QoS 0, a client may leave before its broker has read the message.
         let may_be_read = connection.is_some() || (stop == 0 && message.packet_id.is_none());
         let is_under_way = may_be_read && message.refused.is_none();
-        if is_under_way || is_frozen(ledger, message) {
+        if is_under_way || may_read_later(ledger, message) {
             let is_stalled = is_under_way && connection.is_some_and(|open| open.dropped);
             let wait = if is_stalled { Wait::Stalled } else { Wait::InFlight };
             return Some(Finding::Cause(ledger.cause_before(message, Reason::Wait(wait))));
@@ -404,9 +405,14 @@ impl Walk<'_> {
     }
 }
 
-/// Whether the broker of a message is frozen. It may still read the message when it is thawed.
-fn is_frozen(ledger: &Ledger, message: &Message) -> bool {
-    ledger.protocol.is_frozen(message.machine_name())
+/// Whether a broker may still read a message: it is frozen, or it computes on earlier ones.
+fn may_read_later(ledger: &Ledger, message: &Message) -> bool {
+    let (book, machine) = (&ledger.book, message.machine_name());
+    let is_busy = message.number.is_none()
+        && message.refused.is_none()
+        && book.busy_until.get(&HostName::new(machine)).is_some_and(|until| ledger.now < *until)
+        && book.node_ends.get(&NodeName::new(machine)).is_none_or(|end| *end < message.came_at());
+    is_busy || ledger.protocol.is_frozen(machine)
 }
 
 /// Whether a broker has chosen the receivers of a message, and its sender will not repeat it.
@@ -421,9 +427,10 @@ fn is_taken_over(ledger: &Ledger, message: &Message) -> bool {
         QoS::AtMostOnce => {
             let has_no_id = message.last_publish().is_some_and(|it| it.connection.client.is_none());
             message.number.is_some()
-                || (has_no_id && !is_frozen(ledger, message))
+                || (has_no_id && !may_read_later(ledger, message))
                 || !ledger.brokers.reports(&message.broker)
-                || (ledger.now >= message.came_at() + LOST_AFTER && !is_frozen(ledger, message))
+                || (ledger.now >= message.came_at() + LOST_AFTER
+                    && !may_read_later(ledger, message))
         }
         QoS::AtLeastOnce => message.promised,
         // Other brokers forward it only after its PUBREL.

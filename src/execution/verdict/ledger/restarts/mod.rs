@@ -53,6 +53,9 @@ impl Ledger {
         if self.restarts.opening(&broker).is_none() {
             self.adopt_first_inventory(&broker, inventory, entry);
         }
+        if let Some(opening) = self.restarts.opening_mut(&broker) {
+            opening.add_backlog(inventory);
+        }
         self.machine_serves(board, inventory);
         if self.is_diverged(&broker) {
             self.adopt_sessions(&broker, inventory);

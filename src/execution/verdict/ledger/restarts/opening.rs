@@ -22,7 +22,7 @@ pub(in crate::verdict::ledger) struct Opening {
     /// The queued messages that have not been sent yet, so that their payloads are not known.
     digests: BTreeMap<MessageKey, PayloadDigest>,
     retained: BTreeSet<MessageId>,
-    /// What it may publish by itself: its wills, and as a peer its retained messages.
+    /// What it may publish by itself: its wills, its backlog, and as a peer its retained messages.
     contents: BTreeSet<(Topic, PayloadDigest)>,
 }
 
@@ -44,6 +44,11 @@ impl Opening {
             retained: retained.iter().map(|message| message.number).collect(),
             contents,
         }
+    }
+
+    /// Adds the backlog with which the broker starts again.
+    pub(in crate::verdict::ledger) fn add_backlog(&mut self, inventory: &Inventory) {
+        self.contents.extend(inventory.backlog.iter().map(|it| (it.topic.clone(), it.payload)));
     }
 
     /// Whether the ledger knows all sessions and subscriptions of the broker.

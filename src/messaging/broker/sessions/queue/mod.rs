@@ -229,6 +229,11 @@ impl Outgoing {
         !self.queued.is_empty() || !self.to_resend.is_empty()
     }
 
+    /// The queued message that is sent next; none while others must be sent again.
+    pub(crate) fn next_queued(&self) -> Option<&NumberedMessage> {
+        self.queued.front().filter(|_| self.to_resend.is_empty()).map(|item| &item.numbered)
+    }
+
     /// Removes expired messages from the queue to make room, and returns them.
     pub(crate) fn drop_expired(
         &mut self,

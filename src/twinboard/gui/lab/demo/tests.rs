@@ -81,9 +81,9 @@ fn each_demo_ends_as_its_scenario_expects() {
         if *name == "primary-backup" {
             assert_eq!(
                 counts(&snapshot),
-                "The publishers sent 250 messages, and no subscriber lacks one."
+                "The publishers sent 400 messages, and no subscriber lacks one."
             );
-            assert_eq!(received(&snapshot), 250);
+            assert_eq!(received(&snapshot), 400);
         }
     }
 }

@@ -57,6 +57,8 @@ pub(super) struct NodeCard {
     pub remarks: Vec<String>,
     /// What a subscriber is there for, in ever fewer words. It is shown if its session is not.
     purpose: Vec<String>,
+    /// What a tally has last got, if it has got no numbers. A crowded map shows it in place of its counts.
+    last_text: Vec<String>,
     pub state: (String, Level),
     /// Whether the node works. Otherwise its card is grey.
     pub runs: bool,
@@ -213,6 +215,7 @@ impl NodeCard {
             name,
             remarks: Vec::new(),
             purpose: Vec::new(),
+            last_text: Vec::new(),
             state: ("Running".to_owned(), Level::Good),
             runs: true,
             action: None,
@@ -240,6 +243,13 @@ impl NodeCard {
             self.remarks.insert(0, format!("{name}, port {}", broker.port));
         }
         let snapshot = sources.cx;
+        let more = parts::broker(&snapshot.system, &host.name).map(|it| &it.conf.origins.settings);
+        let text_listener = more.and_then(|more| more.text_listeners.first());
+        if let Some(port) = text_listener.and_then(|at| http::port(snapshot, &host.name, *at))
+            && port != broker.port
+        {
+            self.remarks.insert(0, format!("{}, text {port}", self.remarks[0]));
+        }
         if let Some(address) = snapshot.system.remote_address(host.name.as_str()) {
             self.remarks = vec![visible(address), "external".to_owned()];
         }
@@ -249,6 +259,9 @@ impl NodeCard {
         if let Some((texts, level)) = standby::role(snapshot, host) {
             self.state = (texts[0].clone(), level);
             self.lines.push(Line::State(texts, level));
+        }
+        if more.is_some_and(|more| more.core.work.is_some()) {
+            self.lines.push(Line::State(standby::backlog(snapshot, host), Level::Normal));
         }
         if let Some(trouble) = host.disk_trouble() {
             self.state = (capitalized(trouble), Level::Bad);
@@ -354,10 +367,17 @@ impl NodeCard {
         // arrived. The last number could be ahead of a count that follows the work on it.
         let has_strip = self.lines.iter().any(|line| matches!(line, Line::Strip(_)));
         if self.sensors.is_empty()
-            && !has_strip
+            && (!has_strip || state.ignored_count > 0)
             && facts.subscribes.iter().any(|(filter, _)| !is_own_topic(filter))
         {
             let received = sources.traffic.received(&CableName::new(program.name.as_str()));
+            if let Some(received) = received.filter(|_| state.shown.number(RECEIVED) == Some(0))
+                && state.ignored_count > 0
+                && self.exceptions.is_empty()
+            {
+                let text = received.payload_text();
+                self.last_text = vec![format!("{} received: {text}", state.ignored_count), text];
+            }
             self.lines.push(Line::Received(received.cloned()));
             self.purpose = purpose_texts(program);
         }

@@ -66,7 +66,8 @@ impl NodeCard {
             {
                 let remarks = self.shown_remarks(look).iter();
                 let with_remark = remarks.map(|remark| format!("{}, {remark}", texts[0]));
-                return Some((with_remark.chain(texts.iter().cloned()).collect(), *level));
+                let all = self.last_text.iter().cloned().chain(with_remark);
+                return Some((all.chain(texts.iter().cloned()).collect(), *level));
             }
         }
         if self.sensors.is_empty() || !self.are_sensors_folded(look) {

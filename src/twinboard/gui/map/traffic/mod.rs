@@ -151,17 +151,29 @@ impl Received {
         })
     }
 
+    pub(super) fn payload_text(&self) -> String {
+        payload_text(&self.payload)
+    }
+
     /// "garden/door: open, live", and the same in fewer words. Unless the message came live, how it
     /// came is the last to be left out.
     pub(super) fn texts(&self) -> Vec<String> {
         let message = message_text(&self.topic, &self.payload);
         let [how, short_how] = self.how.texts();
-        let mut texts = vec![format!("{message}, {how}")];
+        let payload = self.payload_text();
+        let whole = format!("{}: {payload}", self.topic);
+        let mut texts = vec![format!("{whole}, {how}")];
+        if self.how == Arrival::Live {
+            texts.push(whole);
+            if message == self.topic.as_str() {
+                texts.push(payload.clone());
+            }
+        }
+        texts.push(format!("{message}, {how}"));
         if self.how == Arrival::Live {
             texts.extend([message, self.topic.to_string()]);
             return texts;
         }
-        let payload = payload_text(&self.payload);
         texts.push(format!("{message}, {short_how}"));
         if let Some((_, last_level)) = self.topic.as_str().rsplit_once('/') {
             texts.push(format!("…/{last_level}: {payload}, {short_how}"));

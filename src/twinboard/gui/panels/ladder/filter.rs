@@ -6,9 +6,11 @@
 use std::collections::BTreeSet;
 
 use twinboard_execution::trace::{Endpoint, Event, PacketEvent};
-use twinboard_messaging::broker;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::{Filter, Packet};
+use twinboard_messaging::{broker, standby};
+
+use super::wording::standby_label;
 
 /// What the user wants to see.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -88,7 +90,8 @@ impl RowFilter {
     fn shows_kind(&self, packet: &PacketEvent) -> bool {
         let is_ping = packet.packet().is_some_and(|packet| packet.kind().is_ping());
         let is_about_broker = packet.topic().is_some_and(|it| it.as_str().starts_with("$SYS/"));
-        self.background || !(is_ping || is_about_broker && self.words.is_empty())
+        let is_folded = !self.each_packet && packet.publish().is_some_and(standby::is_routine);
+        self.background || !(is_ping || (is_about_broker || is_folded) && self.words.is_empty())
     }
 }
 
@@ -123,14 +126,16 @@ fn is_visible_in_packets(event: &broker::Event) -> bool {
 }
 
 impl Word {
-    /// Whether the word is part of a node's name, the kind of packet or the topic.
+    /// Whether the word is part of a node's name, the kind of packet, the topic or a standby's label.
     fn is_in(&self, event: &Event) -> bool {
         let Event::Packet(packet) = event else {
             return contains(&event.describe(), &self.text);
         };
         let kind = packet.packet().map_or("", Packet::name);
         let names = [packet.sender().name(), packet.receiver().name(), kind];
-        names.iter().any(|name| contains(name, &self.text)) || self.is_in_topics(packet)
+        names.iter().any(|name| contains(name, &self.text))
+            || self.is_in_topics(packet)
+            || standby_label(packet).is_some_and(|label| contains(&label, &self.text))
     }
 
     fn is_in_topics(&self, packet: &PacketEvent) -> bool {

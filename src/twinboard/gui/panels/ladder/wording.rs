@@ -3,6 +3,7 @@
 use twinboard_configuration::system::System;
 use twinboard_execution::run::story::payload_text;
 use twinboard_execution::trace::{Event, PacketEvent, fault_text};
+use twinboard_messaging::standby;
 use twinboard_messaging::text::visible;
 
 use super::fence::without_fence;
@@ -21,9 +22,18 @@ pub(super) fn packet_text(packet: &PacketEvent) -> String {
     })
 }
 
+/// "copy 249" or "clear"; none unless the packet is on the link to a standby.
+pub(super) fn standby_label(packet: &PacketEvent) -> Option<String> {
+    standby::label(packet.publish()?, payload_text).map(visible)
+}
+
 /// The label of a hop, in ever fewer words. Only the `first` of its row names the whole message.
 pub(super) fn hop_texts(hop: &PacketEvent, first: &PacketEvent, is_repeat: bool) -> Vec<String> {
     let Some(publish) = hop.publish() else { return vec![packet_text(hop)] };
+    if let Some(label) = standby_label(hop) {
+        let effect = fault_text::effect_on(hop);
+        return vec![if effect.is_empty() { label } else { format!("{label}, {effect}") }];
+    }
     let topic = handshake_text::topic(hop);
     let mut facts = vec![publish.qos.to_string()];
     if publish.dup {

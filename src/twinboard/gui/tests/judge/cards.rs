@@ -75,7 +75,9 @@ fn check_broker(
         (broker.status().retained, broker.queued().count())
     } else {
         let retained = disk.retained.keys().filter(|topic| !topic.is_dollar()).count();
-        (retained, disk.sessions.values().map(|session| session.deliveries.len()).sum())
+        // The card counts the backlog in a line of its own.
+        let sessions = disk.sessions.iter().filter(|(client, _)| client.as_str() != "$backlog");
+        (retained, sessions.map(|(_, session)| session.deliveries.len()).sum())
     };
     // A standby has a change in its memory before a slow or a full disk has it.
     let has_disk_fault = world.has_disk_fault(board) && broker.is_none();

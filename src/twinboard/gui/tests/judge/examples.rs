@@ -168,12 +168,16 @@ fn nothing_is_queued_for_a_subscription_that_the_broker_has_not_read() {
 }
 
 /// Other brokers, such as mosquitto, do not report which sessions they have restored (their
-/// inventory). The test imitates that by leaving such reports out of the trace.
+/// inventory). The test imitates that by leaving such reports out of the trace. Only the session of
+/// a bridge is known then, from its rules.
 #[test]
 fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
-    for (steps, expected) in [
-        (&["close", CUT_BRIDGE, CLICK][..], HopState::UnknownSubscriptions),
-        (&["close", CUT_BRIDGE, CLICK, "mend = 'bridge_to_broker1'"], HopState::Delivered),
+    let other = "console = 'mosquitto_pub -h board1 -t other -m m'";
+    let bridge = Some("bridge_to_broker1");
+    for (steps, cable, expected) in [
+        (&["close", other][..], None, HopState::UnknownSubscriptions),
+        (&["close", CUT_BRIDGE, CLICK], bridge, HopState::Queued),
+        (&["close", CUT_BRIDGE, CLICK, "mend = 'bridge_to_broker1'"], bridge, HopState::Delivered),
     ] {
         let mut snapshot = play("dual-board", steps).world.snapshot();
         let mut ledger = Ledger::default();
@@ -187,12 +191,13 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
             .for_each(|entry| ledger.record(entry));
         snapshot.lab.journeys = ledger.journeys();
         let cx = ViewContext::new(Arc::new(snapshot));
+        let topic = if cable.is_some() { "sensors/card1" } else { "other" };
         let click = claims::journeys(&cx)
-            .find(|journey| journey.topic.as_str() == "sensors/card1")
-            .expect("the click");
-        let bridge = click.hops.iter().find(|hop| hop.to.cable() == Some("bridge_to_broker1"));
+            .find(|journey| journey.topic.as_str() == topic)
+            .expect("the message");
+        let mut hops = click.hops.iter().filter(|hop| hop.to.cable() == cable);
         assert!(matches!(click.origin, Origin::Client(_)));
-        assert_eq!(bridge.map(|hop| &hop.state), Some(&expected));
+        assert!(hops.any(|hop| hop.state == expected), "{expected:?}");
     }
 }
 
@@ -257,7 +262,7 @@ fn a_node_without_a_disk_breaks_a_promise_only_if_it_loses_a_message() {
 
 #[test]
 fn a_copy_for_a_dead_peer_is_missing_only_if_a_client_there_wants_it() {
-    for (topic, missing) in [("test/topic", 0), ("local/x", 1)] {
+    for (topic, missing) in [("other", 0), ("local/x", 1)] {
         let publish = format!("console = 'mosquitto_pub -h child1 -t {topic} -m hello'");
         let cx = view_after("redundant-tree", &["kill = { broker = 'parent' }", &publish]);
         assert_eq!(cx.verdict.counts.lost_on_the_way, missing, "{topic}");
@@ -293,8 +298,9 @@ pub(super) fn causes(cx: &ViewContext) -> Vec<String> {
 
 #[test]
 fn what_a_returning_machine_sets_aside_is_counted_and_explained() {
-    let publish =
-        |board, payload| format!("console = 'mosquitto_pub -h {board} -q 1 -t jobs -m {payload}'");
+    let publish = |board, payload| {
+        format!("console = 'mosquitto_pub -h {board} -q 1 -t topicC -m {payload}'")
+    };
     let steps = [
         "stop = { program = 'sensor' }",
         "stop = { program = 'worker' }",
@@ -364,7 +370,7 @@ fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
         "erase_disk = 'primary'",
         "start = { broker = 'primary' }",
         "stop = { program = 'worker' }",
-        "console = 'mosquitto_pub -h primary -q 1 -t jobs -m m'",
+        "console = 'mosquitto_pub -h primary -q 1 -t topicC -m m'",
         "start = { broker = 'backup' }",
     ];
     let causes = causes(&view_after("primary-backup", &steps));

@@ -69,7 +69,7 @@ fn a_bridge_subscribes_again_although_the_erased_broker_restarts_before_its_conn
 /// alone, and uses their packet ids for two others.
 fn reuse_open_packet_ids(cable: &str) -> Run {
     let publish = |board, payload| {
-        format!("console = 'mosquitto_pub -h {board} -q 2 -t jobs -m {payload}'; 0.5")
+        format!("console = 'mosquitto_pub -h {board} -q 2 -t topicC -m {payload}'; 0.5")
     };
     let steps = [
         "stop = { program = 'sensor' }; 3",

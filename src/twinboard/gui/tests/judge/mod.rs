@@ -394,7 +394,14 @@ fn the_lab_tells_the_truth_about_the_cluster() {
 
 #[test]
 fn the_lab_tells_the_truth_about_primary_and_backup() {
-    judge("primary-backup");
+    judge_lab(&Lab::of(&crate::gui::fixtures::pair_with_slow_worker()));
+}
+
+#[test]
+fn the_lab_tells_the_truth_about_a_pair_that_computes() {
+    let lab = Lab::builtin("primary-backup");
+    let schedules = seeds().map(|seed| (&lab, generator::schedule(&lab, seed)));
+    judge_schedules("a pair that computes", schedules.collect());
 }
 
 #[test]

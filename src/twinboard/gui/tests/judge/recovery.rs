@@ -14,6 +14,7 @@ use twinboard_messaging::broker::Broker;
 use twinboard_messaging::broker::acl::Action as Access;
 use twinboard_messaging::broker::status::{BridgeState, SessionStatus};
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, QoS, Topic};
+use twinboard_messaging::program::limits::MAX_IN_FLIGHT;
 
 use super::Run;
 use super::claims::{Falsehood, ensure};
@@ -143,7 +144,11 @@ fn check_session(
 
 /// No message stays in the queue of a connected client. A counter that goes on always has some new ones there.
 fn check_queues(run: &Run) -> Result<(), Falsehood> {
-    let is_new = |payload: &Bytes| run.truth.last_read(payload) + LOOK_EVERY > run.world.now();
+    // A broker that computes may have ten messages in its backlog, and the counter's window behind them.
+    let brokers = run.world.system().brokers();
+    let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
+    let on_its_way = LOOK_EVERY + work.unwrap_or_default().1 * u32::from(10 + MAX_IN_FLIGHT);
+    let is_new = |payload: &Bytes| run.truth.last_read(payload) + on_its_way > run.world.now();
     let stuck = run.truth.held.iter().find(|held| !held.is_offline && !is_new(&held.item.1));
     ensure(stuck.is_none(), "a queue does not empty", stuck)
 }
