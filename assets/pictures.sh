@@ -59,7 +59,7 @@ kill "${processes[-1]}"
 sleep 1
 
 # The other systems, this many seconds after "Play demo".
-for shot in redundant-tree:22 cluster:16 gateway:14 primary-backup:38; do
+for shot in redundant-tree:22 cluster:16 gateway:19 primary-backup:42; do
     start "$program" "${shot%:*}" --data "$work/systems"
     sleep 4
     click 805 47 "${shot#*:}"

@@ -327,10 +327,6 @@ impl SystemFacts {
         broker.as_board().is_some_and(|board| self.with_journal.contains(board))
     }
 
-    pub(crate) fn computes(&self, broker: &Endpoint) -> bool {
-        broker.as_board().is_some_and(|board| self.computing.contains_key(board))
-    }
-
     pub(crate) fn is_rumqttd(&self, broker: &Endpoint) -> bool {
         broker.as_board().is_some_and(|board| self.rumqttd.contains(board))
     }

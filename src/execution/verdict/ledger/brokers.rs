@@ -9,6 +9,7 @@ use twinboard_messaging::broker::acl::{Acl, Action};
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
 
+use super::broker_events::backlog::Backlog;
 use super::filter_index::FilterIndex;
 use super::session::{Content, Subscription};
 use super::{BrokerState, Session, SessionKey};
@@ -23,6 +24,8 @@ pub(super) struct Brokers {
     /// Copies of the ledger share the index of a broker until a client subscribes there.
     subscribers: BTreeMap<Endpoint, Arc<FilterIndex<ClientId>>>,
     access_lists: BTreeMap<Endpoint, Acl>,
+    /// The backlogs of the machines that have `work_ms`.
+    pub(super) backlogs: BTreeMap<HostName, Backlog>,
     /// The packet ids of QoS 2 messages that a broker has forwarded before the trace began, or
     /// before their senders lost their state. The broker takes the next PUBLISH with such an id for
     /// a repeat, and ignores it.

@@ -203,10 +203,11 @@ impl Ledger {
             && !self.protocol.may_be_delayed(&connection.ends)
             && !ends.iter().flatten().any(|key| self.awaits_standby(&key.broker));
         for key in ends.into_iter().flatten() {
+            let held_until = self.held_until(&key.broker);
             if let Some(session) = self.brokers.find_session_mut(key)
                 && session.connection == Some(number)
             {
-                session.queue.is_held = self.system.computes(&key.broker);
+                session.queue.held_until = held_until;
                 session.queue.update(open && session.is_online(), self.now);
             }
         }

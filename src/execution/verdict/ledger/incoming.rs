@@ -319,6 +319,12 @@ impl Ledger {
     /// Ends the deliveries that the broker had lost before its acknowledgement arrived.
     fn lose_if_unsaved(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
+        // In a split brain, only the other machine lacks it.
+        if self.backlog_of(message).is_some()
+            && message.machine().is_some_and(|machine| self.restarts.is_running(machine))
+        {
+            return;
+        }
         let unsaved = self.doubts.deliveries_of(key).into_iter();
         let sessions: Vec<_> =
             unsaved.map(|(_, index)| message.deliveries[index].to.clone()).collect();
@@ -402,7 +408,9 @@ impl Ledger {
             // The ledger has no messages on these topics.
             None if super::is_brokers_own(topic) && !is_for_bridge(topic) => None,
             None => session.unnumbered.pop_front(),
-        }?;
+        };
+        let message = message
+            .or_else(|| self.oldest_of_unknown_publisher(&from.broker, topic, packet.packet_id))?;
         self.messages.set_number(message, number);
         self.doubts.clear(message);
         self.remove_deliveries_for_unread_subscriptions(message);

@@ -58,8 +58,8 @@ pub struct Queue {
     /// Whether a fault may delay or drop its packets. A newer message then says nothing about an
     /// older one.
     is_disturbed: bool,
-    /// Whether its broker computes, and so holds messages although there is room for them.
-    pub is_held: bool,
+    /// Until when a broker that computes may hold messages, although there is room for them.
+    pub(super) held_until: Duration,
 }
 
 impl Queue {
@@ -206,10 +206,17 @@ impl Queue {
         sent_until >= due.max(self.connected_at) + LOST_AFTER
     }
 
+    /// Whether the client has had time to repeat what it sent at `sent_at`. It does not wait for a
+    /// broker that computes.
+    pub(super) fn could_repeat(&self, sent_at: Duration, now: Duration) -> bool {
+        self.is_late(sent_at, now)
+            || self.free_since.is_some_and(|since| since.max(sent_at) + LOST_AFTER <= now)
+    }
+
     /// Whether the broker has had room to send for [`EMPTY_AFTER`], so that its queue must be
     /// empty.
     fn is_idle(&self, now: Duration) -> bool {
-        !self.is_held && self.free_since.is_some_and(|since| since + EMPTY_AFTER <= now)
+        self.free_since.is_some_and(|since| since.max(self.held_until) + EMPTY_AFTER <= now)
     }
 }
 

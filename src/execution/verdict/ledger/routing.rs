@@ -170,6 +170,7 @@ impl Ledger {
         let Some(message) = self.messages.get(key) else { return };
         if let [only_publish] = &message.incoming_packets[..]
             && self.now < only_publish.at + ACCEPT_TIME
+            && self.now >= self.held_until(&message.broker)
         {
             return;
         }

@@ -58,7 +58,7 @@ pub(crate) fn backlog(snapshot: &Snapshot, host: &HostView) -> Vec<String> {
     let held = format!("Holds {}", counted(table.backlog, "message"));
     let purpose = match host.broker().and_then(role_now) {
         Some(Role::Standby { .. }) => "for a takeover",
-        _ => "to compute",
+        _ => "until cleared",
     };
     vec![format!("{held} {purpose}"), held]
 }

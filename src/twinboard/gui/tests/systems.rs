@@ -99,7 +99,7 @@ fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
     let app = TestApp::new(&lab.snapshot());
     let painted = app.painted();
     for text in [
-        "Holds 0 messages to compute",
+        "Holds 0 messages until cleared",
         "Holds 0 messages for a takeover",
         "text 8081",
         "copy, clear",
@@ -116,11 +116,12 @@ fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
     assert!(paints(&app, "stored") && !paints(&app, "clear"), "{:?}", app.painted());
 
     let mut app = running("primary-backup");
-    app.click("Console");
+    app.click_all(&["Stop Sensor on the map", "Console"]);
     app.write("Line of the console", "mosquitto_pub -p 1883 -t topicC -q 1 -m text");
     app.press(egui::Key::Enter);
     app.frames(30);
-    assert!(app.painted().iter().any(|it| it.starts_with("topicC: ")), "{:?}", app.painted());
+    assert!(app.painted().iter().any(|it| it.starts_with("topicC: text")), "{:?}", app.painted());
+    assert!(!paints(&app, "from Primary"), "the strip is about earlier numbers");
 
     let mut app = running("primary-backup");
     let held =
@@ -176,6 +177,22 @@ fn a_burst_that_waits_for_the_backlog_is_not_called_missed() {
         assert_eq!(account.count(Outcome::OnItsWay), 0, "QoS {qos}: {account:?}");
         assert!(account.published >= 30, "QoS {qos}: {account:?}");
     }
+}
+
+#[test]
+fn what_dies_with_a_primary_that_computes_is_called_missed_without_further_traffic() {
+    let mut folder = Folder::builtin("primary-backup").expect("built in");
+    let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
+    *scenario = scenario.replace("rate = 10", "rate = 0\nqos = 0");
+    let mut lab = SimLab::of(&folder);
+    lab.0.execute(Command::Publish { program: program("sensor"), count: 100 });
+    lab.wait(Duration::from_millis(1500));
+    lab.0.execute(Command::Node { node: program("primary"), action: Action::Kill });
+    let snapshot = lab.wait(Duration::from_secs(15)).snapshot();
+    let (_, worker) = snapshot.program(&program("worker")).expect("the worker");
+    let lacks = 100 - worker.state.shown.number("received").expect("a count");
+    let counts = [Outcome::Missed, Outcome::OnItsWay].map(|it| snapshot.lab.account.count(it));
+    assert!(lacks > 50 && counts == [lacks, 0], "{lacks}: {counts:?}");
 }
 
 #[test]

@@ -72,8 +72,6 @@ pub(super) struct Book {
     published: u64,
     /// When a command has last ended each program and each broker.
     node_ends: BTreeMap<NodeName, Duration>,
-    /// For each broker that computes: by when it accepts its next message, if any waits.
-    busy_until: BTreeMap<HostName, Duration>,
     /// The time of the last entry that may have moved a message.
     last_activity: Duration,
     /// Whether no items are opened, because nobody will read the account.
@@ -169,11 +167,6 @@ impl Ledger {
         }
         match &entry.event {
             Event::AccessLists(_) => self.book.reaches.invalidate(),
-            Event::Broker { board, event: BrokerEvent::Published { .. }, .. } => {
-                if let Some(most) = self.system.computing.get(board) {
-                    self.book.busy_until.insert(board.clone(), entry.at + *most + LOST_AFTER);
-                }
-            }
             Event::Node { node, action } => {
                 self.follow_frozen_subscriber(node, *action);
                 if matches!(

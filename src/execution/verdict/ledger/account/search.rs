@@ -4,7 +4,6 @@
 
 use std::cell::OnceCell;
 
-use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{self, QoS};
 use twinboard_messaging::program::console;
@@ -399,7 +398,7 @@ impl Walk<'_> {
                 && later.is_accepted
                 && ledger
                     .find_session(&later.session)
-                    .is_some_and(|session| session.queue.is_late(sent_at, ledger.now))
+                    .is_some_and(|session| session.queue.could_repeat(sent_at, ledger.now))
         });
         is_kept && !has_had_its_chance
     }
@@ -407,12 +406,7 @@ impl Walk<'_> {
 
 /// Whether a broker may still read a message: it is frozen, or it computes on earlier ones.
 fn may_read_later(ledger: &Ledger, message: &Message) -> bool {
-    let (book, machine) = (&ledger.book, message.machine_name());
-    let is_busy = message.number.is_none()
-        && message.refused.is_none()
-        && book.busy_until.get(&HostName::new(machine)).is_some_and(|until| ledger.now < *until)
-        && book.node_ends.get(&NodeName::new(machine)).is_none_or(|end| *end < message.came_at());
-    is_busy || ledger.protocol.is_frozen(machine)
+    ledger.protocol.is_frozen(message.machine_name()) || ledger.may_wait_for_backlog(message)
 }
 
 /// Whether a broker has chosen the receivers of a message, and its sender will not repeat it.

@@ -2,6 +2,7 @@
 //! message was dropped, which the ledger has to infer at other brokers.
 
 pub(super) mod assigned_ids;
+pub(super) mod backlog;
 
 use std::sync::Arc;
 
@@ -92,6 +93,9 @@ impl Ledger {
             }
             BrokerEvent::Published { message, packet, client, topic, .. } => {
                 broker.first_number.get_or_insert(*message);
+                if let Event::Broker { board: machine, .. } = &entry.event {
+                    self.note_backlog(machine, None);
+                }
                 let Some(client) = client else { return };
                 // A message of a client that has come without a packet is its will.
                 let Some(packet) = packet else {

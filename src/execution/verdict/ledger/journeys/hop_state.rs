@@ -121,10 +121,7 @@ impl HopStates {
                 Some(HopState::BeyondQueueLimit) if progress == DeliveryProgress::NotSent => {
                     HopState::BeyondQueueLimit
                 }
-                _ if progress.is_open() => {
-                    let was_queued = delay == Some(&HopState::Queued);
-                    self.open_state(message, delivery, session, was_queued)
-                }
+                _ if progress.is_open() => self.open_state(message, delivery, session, delay),
                 _ if delivery.packets.is_empty() => HopState::Lost(Loss::SessionEnded),
                 _ => HopState::Lost(Loss::OnCable),
             },
@@ -155,8 +152,9 @@ impl HopStates {
         message: &Message,
         delivery: &Delivery,
         session: Option<&Session>,
-        was_queued: bool,
+        delay: Option<&HopState>,
     ) -> HopState {
+        let was_queued = delay == Some(&HopState::Queued);
         let is_sent = delivery.progress == DeliveryProgress::Sent;
         let Some(session) = session else {
             return if is_sent { HopState::Lost(Loss::OnCable) } else { HopState::Unknown };
@@ -197,6 +195,9 @@ impl HopStates {
         if connecting.contains_key(&delivery.to) {
             return HopState::InFlight;
         }
+        // A broker that computes may have accepted it only after the present connection began.
+        let is_renewed = delay == Some(&HopState::InFlight) && came < session.queue.held_until;
+        let has_reconnected = has_reconnected && !is_renewed;
         // The broker has sent it into a connection that has ended since.
         if session.connection.is_none() || (has_reconnected && !is_kept && !was_queued) {
             return HopState::Lost(Loss::OnCable);

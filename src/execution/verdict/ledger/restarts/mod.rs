@@ -56,6 +56,7 @@ impl Ledger {
         if let Some(opening) = self.restarts.opening_mut(&broker) {
             opening.add_backlog(inventory);
         }
+        self.note_backlog(board, Some(inventory.backlog.len()));
         self.machine_serves(board, inventory);
         if self.is_diverged(&broker) {
             self.adopt_sessions(&broker, inventory);

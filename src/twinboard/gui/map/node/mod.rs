@@ -33,6 +33,7 @@ use super::Selection;
 use super::board::Sources;
 use super::diagram::Wire;
 use super::line::{self, Line};
+use super::traffic::Received;
 use crate::gui::boards::sensor::is_before_last_change;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
@@ -338,13 +339,15 @@ impl NodeCard {
             }
         }
         let system = &sources.cx.system;
+        let received = sources.traffic.received(&CableName::new(program.name.as_str()));
         if !sources.are_tiles && parts::can_move(system, &program.name) {
             let place = parts::place_of(sources.cx, program);
             self.remarks = match place {
                 Some(board) => vec![format!("at {}", names::board(system, board.as_str()))],
                 None => Vec::new(),
             };
-            if state.is_tally() {
+            // The strip would say nothing of a last message that has no number.
+            if state.is_tally() && received.is_none_or(Received::has_number) {
                 self.lines.push(Line::Strip(line::strip(sources.cx, &program.name)));
             }
         }
@@ -367,10 +370,9 @@ impl NodeCard {
         // arrived. The last number could be ahead of a count that follows the work on it.
         let has_strip = self.lines.iter().any(|line| matches!(line, Line::Strip(_)));
         if self.sensors.is_empty()
-            && (!has_strip || state.ignored_count > 0)
+            && !has_strip
             && facts.subscribes.iter().any(|(filter, _)| !is_own_topic(filter))
         {
-            let received = sources.traffic.received(&CableName::new(program.name.as_str()));
             if let Some(received) = received.filter(|_| state.shown.number(RECEIVED) == Some(0))
                 && state.ignored_count > 0
                 && self.exceptions.is_empty()

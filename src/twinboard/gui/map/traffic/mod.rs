@@ -30,6 +30,7 @@ use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Packet;
 use twinboard_messaging::mqtt::{PacketKind, Topic};
 use twinboard_messaging::program;
+use twinboard_messaging::program::count::CountMessage;
 use twinboard_messaging::program::fence::is_fence;
 use twinboard_messaging::program::{SensorName, SensorState};
 use twinboard_messaging::standby;
@@ -149,6 +150,11 @@ impl Received {
             how,
             way: journey.packets_to(hop),
         })
+    }
+
+    /// Whether it is one of a counter's numbered messages.
+    pub(super) fn has_number(&self) -> bool {
+        CountMessage::parse(&self.payload).is_ok()
     }
 
     pub(super) fn payload_text(&self) -> String {

@@ -186,7 +186,9 @@ impl ClaimedHops {
                 state => !state.is_loss() && !state.is_unwanted(),
             });
             // A copy gets its hop when it is sent. Until then, the journey must not deny it.
+            let was_away = states == [HopState::Dropped(DropReason::Away)];
             let may_be_copy = held.may_be_copy
+                || was_away && truth.retained.contains(&held.item.1)
                 || states.is_empty() && truth.is_retained_from_before_rule(&held.item)
                 || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
             let holds = is_claimed || may_be_copy || !truth.serving.contains(&held.broker);
@@ -263,8 +265,12 @@ fn false_claim(
             always_had(&|session| is_receiver(session) && subscribes(session)),
             "there was a session",
         ),
+        // A broker that computes may accept a message after its receiver has left.
         HopState::Dropped(DropReason::Away) => (
-            always_had(&|session| is_receiver(session) && session.connected && subscribes(session)),
+            super::recovery::backlog_time(&cx.system).is_zero()
+                && always_had(&|session| {
+                    is_receiver(session) && session.connected && subscribes(session)
+                }),
             "the receiver was not offline",
         ),
         HopState::Silenced => {

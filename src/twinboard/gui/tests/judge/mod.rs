@@ -400,7 +400,10 @@ fn the_lab_tells_the_truth_about_primary_and_backup() {
 #[test]
 fn the_lab_tells_the_truth_about_a_pair_that_computes() {
     let lab = Lab::builtin("primary-backup");
-    let schedules = seeds().map(|seed| (&lab, generator::schedule(&lab, seed)));
+    // In these, a client or a machine comes or leaves while messages wait for the backlog.
+    let hard_seeds =
+        [9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91].into_iter().filter(|_| seeds().count() > 1);
+    let schedules = seeds().chain(hard_seeds).map(|seed| (&lab, generator::schedule(&lab, seed)));
     judge_schedules("a pair that computes", schedules.collect());
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinboard_configuration::system::HostName;
+use twinboard_configuration::system::{HostName, System};
 use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::Broker;
 use twinboard_messaging::broker::acl::Action as Access;
@@ -142,12 +142,17 @@ fn check_session(
     Ok(())
 }
 
+/// How long a broker that computes may need for a message: for the ten in its backlog, and for the
+/// counter's window behind them. Zero for other brokers.
+pub(super) fn backlog_time(system: &System) -> Duration {
+    let brokers = system.brokers();
+    let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
+    work.unwrap_or_default().1 * u32::from(10 + MAX_IN_FLIGHT)
+}
+
 /// No message stays in the queue of a connected client. A counter that goes on always has some new ones there.
 fn check_queues(run: &Run) -> Result<(), Falsehood> {
-    // A broker that computes may have ten messages in its backlog, and the counter's window behind them.
-    let brokers = run.world.system().brokers();
-    let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
-    let on_its_way = LOOK_EVERY + work.unwrap_or_default().1 * u32::from(10 + MAX_IN_FLIGHT);
+    let on_its_way = LOOK_EVERY + backlog_time(run.world.system());
     let is_new = |payload: &Bytes| run.truth.last_read(payload) + on_its_way > run.world.now();
     let stuck = run.truth.held.iter().find(|held| !held.is_offline && !is_new(&held.item.1));
     ensure(stuck.is_none(), "a queue does not empty", stuck)

@@ -293,19 +293,21 @@ impl Truth {
         }
         let item = (client.clone(), message.payload.clone());
         let reads = self.read.get(&(broker.clone(), item.1.clone())).into_iter().flatten();
-        let mut sessions = reads
+        let sessions = reads
             .take(1)
             .flat_map(|(_, sessions)| sessions)
             .filter(|session| session.client == *client);
         let is_bridge = self.bridges().any(|bridge| bridge.local_clientid == *client);
-        let had_subscribed = is_bridge
-            || sessions.any(|session| {
-                session.subscriptions.iter().any(|(filter, _)| filter.matches(&message.topic))
-            });
+        let subscriptions = sessions.flat_map(|session| &session.subscriptions);
+        let matching = subscriptions.filter(|(filter, _)| filter.matches(&message.topic));
+        let granted = matching.map(|(_, qos)| *qos).max();
+        let had_subscribed = is_bridge || granted.is_some();
         // A peer gets only the copies for its subscription with the retain flag.
         let is_peer = self.bridges().any(|bridge| bridge.peer && bridge.remote_clientid == *client);
         let had_subscribed = had_subscribed && !(is_peer && retain);
-        if had_subscribed && message.qos > QoS::AtMostOnce && !self.early.contains(&item) {
+        // A broker that computes also queues what it sends with QoS 0.
+        let qos = message.qos.min(granted.filter(|_| !is_bridge).unwrap_or(message.qos));
+        if had_subscribed && qos > QoS::AtMostOnce && !self.early.contains(&item) {
             self.subscribed_for.insert(item.clone());
         }
         self.held.push(Held {
