@@ -138,7 +138,9 @@ fn read_broker_option(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bo
                 .remarks
                 .push(Mistake::refused(what, "move the line to the main file: here it is ignored"));
         }
-        "work_ms" if reader.for_mosquitto => return Err(not_for_mosquitto(line.option)),
+        "work_ms" if reader.for_mosquitto => {
+            reader.add_mistake(line, not_for_mosquitto(line.option));
+        }
         "work_ms" => reader.config.origins.settings.core.work = work_time(line)?,
         "set_tcp_nodelay" => reader.config.set_tcp_nodelay = line.flag(),
         "global_max_connections" => reader.global_max_connections = line.limit(),

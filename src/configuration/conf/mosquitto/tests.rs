@@ -681,14 +681,14 @@ fn the_time_for_which_a_broker_computes() {
     };
     for (value, times) in [
         ("50 150", Some([50, 150])),
-        ("50\t150 # as in the test\r", Some([50, 150])),
+        ("50  150 # as in the test\r", Some([50, 150])),
         ("80", Some([80, 80])),
         ("0 10", Some([0, 10])),
         ("0", None),
     ] {
         assert_eq!(read(&Engine::Native, value), (times, String::new()), "{value}");
     }
-    for value in ["", "150 50", "-1", "50ms", "0.5", "50-150", "1 2 3", "60001"] {
+    for value in ["", "150 50", "-1", "50ms", "0.5", "50-150", "50\t150", "1 2 3", "60001"] {
         let (times, mistakes) = read(&Engine::Native, value);
         assert!(times.is_none() && mistakes.contains("b.conf:2"), "{value}: {mistakes}");
     }
