@@ -387,7 +387,7 @@ impl Ledger {
         if let Some(bridge_session) = bridge_session
             && !is_retained_reader
         {
-            self.assume_filters(key, &bridge_session, entry.number);
+            self.assume_filters(key, &bridge_session, &connect, entry.number);
             let session = self.session(&bridge_session);
             session.peer = is_peer;
             session.connection = Some(number);

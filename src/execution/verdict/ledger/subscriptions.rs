@@ -1,7 +1,9 @@
 //! Records SUBSCRIBE, UNSUBSCRIBE and their answers. Messages are owed from the SUBACK to the
 //! UNSUBSCRIBE. While a request waits for its answer, a broker may deliver them, but need not.
 
-use twinboard_messaging::mqtt::packet::{FilterAck, Subscribe, SubscribeOptions, Unsubscribe};
+use twinboard_messaging::mqtt::packet::{
+    Connect, FilterAck, ProtocolLevel, Subscribe, SubscribeOptions, Unsubscribe,
+};
 use twinboard_messaging::mqtt::{Direction, Filter, QoS};
 
 use super::message::Message;
@@ -65,13 +67,25 @@ impl Ledger {
 
     /// A bridge may subscribe only to what its session lacks. So a session from before the trace
     /// that its broker has not listed is taken to have the filters of the rules. Nothing is owed.
-    pub(super) fn assume_filters(&mut self, remote: &SessionKey, local: &SessionKey, at: u64) {
+    pub(super) fn assume_filters(
+        &mut self,
+        remote: &SessionKey,
+        local: &SessionKey,
+        connect: &Connect,
+        at: u64,
+    ) {
         let session = self.session(remote);
         let is_unknown = !session.seen_from_start && session.subscriptions.is_empty();
         let Some(bridge) = self.bridges.local(local).filter(|_| is_unknown) else { return };
+        // With MQTT 5, a bridge subscribes with the options that the bridge bit implies.
+        let is_private = connect.bridge || connect.level == ProtocolLevel::V5;
         for (_, rule) in bridge.rules.clone().subscribing(Direction::In) {
             let filter = rule.filter(Direction::In);
-            let options = SubscribeOptions { no_local: true, ..rule.qos().into() };
+            let options = SubscribeOptions {
+                no_local: is_private,
+                retain_as_published: is_private,
+                ..rule.qos().into()
+            };
             self.session(remote).add_subscription(filter, options, at);
             self.brokers.set_subscription(remote, filter, Subscription { options, since: None });
         }

@@ -195,9 +195,10 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
         let click = claims::journeys(&cx)
             .find(|journey| journey.topic.as_str() == topic)
             .expect("the message");
-        let mut hops = click.hops.iter().filter(|hop| hop.to.cable() == cable);
+        let hops = click.hops.iter().filter(|hop| hop.visit.is_some() && hop.to.cable() == cable);
+        let states: Vec<_> = hops.map(|hop| &hop.state).collect();
         assert!(matches!(click.origin, Origin::Client(_)));
-        assert!(hops.any(|hop| hop.state == expected), "{expected:?}");
+        assert_eq!(states, [&expected]);
     }
 }
 
