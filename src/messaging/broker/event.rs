@@ -355,7 +355,7 @@ impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Offline => "it is not connected",
-            Self::Window => "it is not its turn yet",
+            Self::Window => "too many messages are in flight, or the broker is computing",
             Self::SlowReader => "it does not read",
         })
     }

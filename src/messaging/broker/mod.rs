@@ -39,6 +39,8 @@ mod tests;
 mod timers;
 
 pub use self::access::{Access, AccessRules, acl, password, service};
+#[doc(hidden)]
+pub use self::backlog::list::longest_backlog_time;
 pub use self::bridges::{cluster, peer};
 pub use self::connections::http;
 pub use self::event::Event;

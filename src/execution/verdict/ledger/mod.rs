@@ -268,8 +268,11 @@ impl Ledger {
 
     /// Records that a built-in program has ignored a message, as a mistake of its publisher.
     fn record_ignored_message(&mut self, program: &NodeName, topic: &str, reason: &str) {
+        // A tally shows any text, although it counts only numbers.
+        if self.system.subscribers.get(program).is_some_and(|it| it.is_tally) {
+            return;
+        }
         let (session, from) = match self.find_ignored_message(topic) {
-            _ if self.system.subscribers.get(program).is_some_and(|it| it.is_tally) => return,
             // An empty message is meant to delete the retained one.
             Some(message) if message.payload.is_empty() => return,
             Some(message) => {

@@ -201,10 +201,17 @@ impl Ledger {
                     message.deliveries.len() - 1
                 }
             };
-            message.deliveries[index].progress = DeliveryProgress::NotSent;
-            self.make_pending(&to, (key, index));
-            self.journeys.note_hop(key, &to.client, HopState::InFlight);
+            self.reopen_delivery(&to, (key, index));
         }
+    }
+
+    /// Makes a delivery wait to be sent, whatever has happened to it before.
+    pub(super) fn reopen_delivery(&mut self, to: &SessionKey, key: DeliveryKey) {
+        if let Some(delivery) = self.messages.delivery_mut(key) {
+            delivery.progress = DeliveryProgress::NotSent;
+        }
+        self.make_pending(to, key);
+        self.journeys.note_hop(key.0, &to.client, HopState::InFlight);
     }
 
     /// Adds the deliveries of a message, from the index `first` on, to their sessions.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::status::{Role, SessionStatus};
-use twinboard_messaging::broker::{Broker, Input, Output, StoredState};
+use twinboard_messaging::broker::{Broker, Event, Input, Output, StoredState};
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
 use twinboard_messaging::program::{self, Link};
@@ -44,8 +44,12 @@ pub enum Sighting {
     Handed(Handed),
     /// A broker with these sessions reads a PUBLISH.
     Read { at: Duration, broker: HostName, publish: Publish, sessions: Vec<SessionStatus> },
+    /// A broker with these sessions accepts a message. One that computes may have read it long ago.
+    Accepted { at: Duration, broker: HostName, sessions: Vec<SessionStatus> },
     /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
     Answered { at: Duration, broker: HostName, connection: u64, sessions: Vec<SessionStatus> },
+    /// A broker sends a CONNACK or a SUBACK while its backlog has these payloads.
+    Backlog { connection: u64, payloads: Vec<Bytes> },
     /// A step ends a session, whose queue has these payloads.
     SessionEnded { at: Duration, client: ClientId, queued: Vec<Bytes> },
     /// A client's library gives a message to its program.
@@ -140,7 +144,8 @@ impl Sim {
         }
     }
 
-    /// Notes the sessions of a broker at the moment when it answers a CONNECT or a SUBSCRIBE.
+    /// Notes the sessions of a broker at the moment when it accepts a message, or answers a CONNECT
+    /// or a SUBSCRIBE.
     pub(super) fn witness_output(&mut self, node: NodeNumber, output: &Output) {
         if self.sightings.is_none() {
             return;
@@ -148,6 +153,7 @@ impl Sim {
         let conn = match output {
             Output::Send { conn, packet: Packet::ConnAck(ack) } if !ack.reason.is_error() => conn,
             Output::Send { conn, packet: Packet::SubAck(_) } => conn,
+            Output::Event(Event::Published { .. }) => return self.witness_acceptance(node),
             _ => return,
         };
         if let Some((connection, _)) = self.other_end(ConnectionEnd::Node(node, *conn))
@@ -160,7 +166,18 @@ impl Sim {
                 connection,
                 sessions,
             });
+            let stored = self.disk(node).stored_state();
+            let backlog = stored.backlog().into_iter().flatten();
+            let payloads = backlog.map(|(_, it)| stored.messages[&it.id].payload.clone()).collect();
+            self.witness(Sighting::Backlog { connection, payloads });
         }
+    }
+
+    fn witness_acceptance(&mut self, node: NodeNumber) {
+        let Some(broker) = self.broker(node) else { return };
+        let sessions = broker.status().sessions;
+        let broker = self.nodes[node.0].name.clone();
+        self.witness(Sighting::Accepted { at: self.now, broker, sessions });
     }
 
     /// Notes what a client's library tells its program.

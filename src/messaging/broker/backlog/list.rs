@@ -1,6 +1,7 @@
 //! The messages of the [backlog](super), and their records for the store.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
 
 use crate::broker::storage::commit_buffer::CommitBuffer;
 use crate::broker::storage::durable::{
@@ -13,6 +14,16 @@ use crate::mqtt::ClientId;
 const MAX_WAITING: usize = 10;
 /// A subscriber with a clean session is disconnected when this many computed messages wait for it.
 pub(super) const MAX_UNCLEARED: usize = 1_000;
+/// After a start, the subscribers that a standby has held come in before anything is computed.
+pub(super) const FIRST_WAIT: Duration = Duration::from_millis(500);
+
+/// The longest time until a full backlog is computed. It has `restored` messages from before the
+/// start, and each message takes at most `longest_work`.
+pub fn longest_backlog_time(restored: usize, longest_work: Duration) -> Duration {
+    // One more, for the computation that has just ended.
+    let count = restored + MAX_WAITING + 1;
+    FIRST_WAIT + longest_work * u32::try_from(count).unwrap_or(u32::MAX)
+}
 
 #[derive(Debug, Clone)]
 struct Item {

@@ -18,7 +18,7 @@ pub(super) mod list;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use self::list::MAX_UNCLEARED;
+use self::list::{FIRST_WAIT, MAX_UNCLEARED};
 use super::Broker;
 use super::ids::{ConnId, SessionKey};
 use super::routing::subscribers::Subscriber;
@@ -28,8 +28,6 @@ use super::timers::Timer;
 use crate::mqtt::packet::Publish;
 use crate::mqtt::{Filter, Packet, QoS, Reason};
 
-/// After a start, the subscribers that a standby has held come in before anything is computed.
-const FIRST_WAIT: Duration = Duration::from_millis(500);
 /// How often the broker looks for computed messages that it can clear.
 const CLEAR_EVERY: Duration = Duration::from_millis(20);
 

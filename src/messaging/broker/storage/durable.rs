@@ -315,7 +315,8 @@ impl StoredState {
     }
 
     /// The queue of the backlog; none if that is empty.
-    pub(crate) fn backlog(&self) -> Option<&BTreeMap<u64, StoredDelivery>> {
+    #[doc(hidden)]
+    pub fn backlog(&self) -> Option<&BTreeMap<u64, StoredDelivery>> {
         self.sessions.get(&ClientId::new(BACKLOG)).map(|session| &session.deliveries)
     }
 

@@ -145,6 +145,21 @@ fn after_a_start_each_subscriber_gets_what_was_not_cleared_before_new_messages()
 }
 
 #[test]
+fn a_persistent_session_keeps_qos_0_through_a_start_only_with_queue_qos0_messages() {
+    for (queues, expected) in [(true, &["1", "2"][..]), (false, &[])] {
+        let (mut bench, _) = computing(100, 100);
+        bench.power_cycle(|settings| settings.limits.queue_qos0_messages = queues);
+        subscriber(&mut bench, "kept", KEEP_SESSION, Q0);
+        let publisher = bench.connect("publisher", CLEAN);
+        publish_numbers(&mut bench, publisher, 1..=2);
+        bench.power_cycle(|settings| settings.limits.queue_qos0_messages = queues);
+        let kept = bench.connect("kept", KEEP_SESSION);
+        bench.wait(secs(1));
+        assert_eq!(bench.take_payloads(kept), expected);
+    }
+}
+
+#[test]
 fn a_message_with_qos_0_is_cleared_only_when_its_socket_has_taken_it() {
     let (mut bench, publisher) = computing(100, 100);
     let reader = subscriber(&mut bench, "reader", CLEAN, Q0);

@@ -271,7 +271,7 @@ pub(in crate::net) async fn dial_target(
 ) -> Result<Stream, String> {
     let dialled = async {
         match target {
-            Target::Nowhere => Err("it does not run".to_owned()),
+            Target::Nowhere => Err("the target is not running".to_owned()),
             Target::Local(connector) => connector.connect(client.clone()).await.map(Stream::Pipe),
             Target::Addr(address) => dial::dial_addr(*address).await.map(Stream::Tcp),
             Target::Host(address) => dial::dial(address, None).await.map(Stream::Tcp),

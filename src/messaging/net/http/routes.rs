@@ -432,7 +432,7 @@ impl BrokerFacts {
     }
 
     /// Refuses a message that can reach nobody: the broker is disabled, and no bridge takes it.
-    fn check_has_way(&self, topic: &Topic) -> Result<(), Error> {
+    fn refuse_if_unreachable(&self, topic: &Topic) -> Result<(), Error> {
         let takes_it = |bridge: &BridgeFacts| bridge.rules.forward(Direction::Out, topic).is_some();
         let has_bridge = http::is_for_bridge(topic) || self.bridges.iter().any(takes_it);
         if !self.is_disabled || has_bridge {
@@ -488,7 +488,7 @@ impl BrokerFacts {
             let text = format!("a payload has at most {} bytes here", self.max_payload_bytes);
             return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
-        self.check_has_way(&topic)?;
+        self.refuse_if_unreachable(&topic)?;
         Ok(Message::new(topic, payload, qos, retain))
     }
 }

@@ -16,8 +16,11 @@ use super::*;
 use crate::gui::texts::event_text::Level;
 
 /// A built-in system, with these texts replaced in its files.
-fn changed(system: &str, changes: &[(&str, &str)]) -> Folder {
-    let mut folder = Folder::builtin(system).expect("built in");
+pub(super) fn changed(system: &str, changes: &[(&str, &str)]) -> Folder {
+    with_changes(Folder::builtin(system).expect("built in"), changes)
+}
+
+fn with_changes(mut folder: Folder, changes: &[(&str, &str)]) -> Folder {
     for (old, new) in changes {
         assert!(folder.files.values().any(|text| text.contains(old)), "{old}");
         folder.files.values_mut().for_each(|text| *text = text.replace(old, new));
@@ -244,8 +247,7 @@ fn the_header_names_a_part_that_cannot_connect_and_a_pair_that_does_not_serve() 
 
 #[test]
 fn jobs_that_a_stopped_worker_has_not_processed_are_not_called_none_lost() {
-    let mut folder = fixtures::pair_with_slow_worker();
-    folder.files.values_mut().for_each(|text| *text = text.replace("rate = 10", "rate = 0"));
+    let folder = with_changes(fixtures::pair_with_slow_worker(), &[("rate = 10", "rate = 0")]);
     let mut lab = SimLab::of(&folder);
     lab.execute(Command::Publish { program: program("sensor"), count: 200 });
     let snapshot = lab.act("worker", Action::Stop).snapshot();

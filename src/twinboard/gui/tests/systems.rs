@@ -159,14 +159,18 @@ fn a_message_of_a_readme_shows_at_its_subscribers_and_is_no_mistake() {
     }
 }
 
+/// The pair that computes, whose sensor has just published this many numbers at once.
+fn pair_after_burst(count: u64, qos: u8) -> SimLab {
+    let settings = format!("rate = 0\nqos = {qos}");
+    let mut lab = SimLab::of(&account::changed("primary-backup", &[("rate = 10", &settings)]));
+    lab.0.execute(Command::Publish { program: program("sensor"), count });
+    lab
+}
+
 #[test]
 fn a_burst_that_waits_for_the_backlog_is_not_called_missed() {
     for qos in 0..=2 {
-        let mut folder = Folder::builtin("primary-backup").expect("built in");
-        let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
-        *scenario = scenario.replace("rate = 10", &format!("rate = 0\nqos = {qos}"));
-        let mut lab = SimLab::of(&folder);
-        lab.0.execute(Command::Publish { program: program("sensor"), count: 60 });
+        let mut lab = pair_after_burst(60, qos);
         lab.wait(Duration::from_millis(100));
         lab.0.execute(Command::Node { node: program("sensor"), action: Action::Kill });
         for _ in 0..30 {
@@ -181,11 +185,7 @@ fn a_burst_that_waits_for_the_backlog_is_not_called_missed() {
 
 #[test]
 fn what_dies_with_a_primary_that_computes_is_called_missed_without_further_traffic() {
-    let mut folder = Folder::builtin("primary-backup").expect("built in");
-    let scenario = folder.files.get_mut("scenario.toml").expect("a scenario");
-    *scenario = scenario.replace("rate = 10", "rate = 0\nqos = 0");
-    let mut lab = SimLab::of(&folder);
-    lab.0.execute(Command::Publish { program: program("sensor"), count: 100 });
+    let mut lab = pair_after_burst(100, 0);
     lab.wait(Duration::from_millis(1500));
     lab.0.execute(Command::Node { node: program("primary"), action: Action::Kill });
     let snapshot = lab.wait(Duration::from_secs(15)).snapshot();
@@ -300,7 +300,7 @@ fn a_sensor_that_has_finished_goes_on_at_its_rate() {
         .program(&program("sensor"))
         .and_then(|(_, sensor)| sensor.state.shown.number("published"));
     assert!(
-        (Some(410)..=Some(425)).contains(&published) && !app.shows_part("Finished"),
+        (Some(420)..=Some(425)).contains(&published) && !app.shows_part("Finished"),
         "{published:?}"
     );
 }

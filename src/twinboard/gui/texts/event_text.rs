@@ -353,7 +353,7 @@ mod tests {
         check_text(out, "goes out by c as a/b (topic # out 2)");
         for (behind, text) in [
             (WaitReason::Offline, "it is not connected"),
-            (WaitReason::Window, "it is not its turn yet"),
+            (WaitReason::Window, "too many messages are in flight, or the broker is computing"),
             (WaitReason::SlowReader, "it does not read"),
         ] {
             let waits = E::Queued { message, client: client(), qos, cause: Cause::Live, behind };

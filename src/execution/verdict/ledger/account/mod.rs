@@ -247,8 +247,9 @@ impl Ledger {
             self.book.uncounted.insert(Uncounted::DuringEdit);
         }
         let is_allowed = self.may(publisher, Action::Write, topic);
+        // Twinboard's own broker reports what it refuses, so `may` does not know its first ACL.
         let login = self.tracker().connection(event.connection.number).map(Login::of);
-        let counts =
+        let counts_as_published =
             is_from_client && self.acl_allows(publisher, login.as_ref(), Action::Write, topic);
         let content = (publish.payload.clone(), topic.clone());
         // The numbers of a test publisher are unique, so an equal one is another attempt.
@@ -262,7 +263,7 @@ impl Ledger {
         if key != journey {
             items.wake(key, None, subscribers);
         }
-        *published += u64::from(counts && key == journey);
+        *published += u64::from(counts_as_published && key == journey);
         if !is_allowed {
             return;
         }

@@ -1,18 +1,15 @@
 //! What the ledger allows a broker with `work_ms`: it accepts and sends messages late.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinboard_configuration::system::HostName;
+use twinboard_messaging::broker::longest_backlog_time;
 use twinboard_messaging::mqtt::{PacketId, Topic};
 
 use crate::trace::Endpoint;
-use crate::verdict::ledger::Ledger;
 use crate::verdict::ledger::message::{Message, MessageKey, RECENT};
-
-/// The new messages that a backlog can have, and one for the computation that has just ended.
-const NEW_MESSAGES: usize = 11;
-/// How long a broker waits before it computes a restored backlog.
-const FIRST_WAIT: Duration = Duration::from_millis(500);
+use crate::verdict::ledger::{Delivery, DeliveryProgress, Ledger, SessionKey};
 
 /// What a machine that computes may have to do.
 #[derive(Debug, Clone, Default)]
@@ -22,6 +19,8 @@ pub(in crate::verdict::ledger) struct Backlog {
     restored: usize,
     /// Until when it may be computing.
     until: Duration,
+    /// The messages that it has not accepted before it closed their connections.
+    abandoned: BTreeSet<MessageKey>,
 }
 
 impl Ledger {
@@ -38,8 +37,7 @@ impl Ledger {
         if let Some(restored) = restored {
             (backlog.since, backlog.restored) = (self.now, restored);
         }
-        let count = u32::try_from(backlog.restored + NEW_MESSAGES).unwrap_or(u32::MAX);
-        let until = self.now + FIRST_WAIT + most * count;
+        let until = self.now + longest_backlog_time(backlog.restored, most);
         backlog.until = until;
         let Some(broker) = self.brokers.get_mut(&endpoint) else { return };
         for session in broker.sessions.values_mut() {
@@ -59,7 +57,40 @@ impl Ledger {
     pub(in crate::verdict::ledger) fn may_wait_for_backlog(&self, message: &Message) -> bool {
         message.number.is_none()
             && message.refused.is_none()
-            && self.backlog_of(message).is_some_and(|backlog| self.now < backlog.until)
+            && self.backlog_of(message).is_some_and(|backlog| {
+                self.now < backlog.until && !backlog.abandoned.contains(&message.key)
+            })
+    }
+
+    /// A broker has closed the connection of a client, and reads nothing more from it.
+    pub(super) fn abandon_unaccepted(&mut self, client: &SessionKey) {
+        if self.now >= self.held_until(&client.broker) {
+            return;
+        }
+        let recent = self.messages.iter().rev().take(RECENT);
+        let waiting: Vec<_> = recent
+            .filter(|it| self.may_wait_for_backlog(it) && it.publisher_key() == *client)
+            .filter_map(|it| Some((it.machine()?.clone(), it.key)))
+            .collect();
+        for (machine, key) in waiting {
+            let abandoned = &mut self.brokers.backlogs.entry(machine).or_default().abandoned;
+            abandoned.retain(|earlier| self.messages.get(*earlier).is_some());
+            abandoned.insert(key);
+        }
+    }
+
+    /// A broker queues a message for a session. If that delivery has ended with the client's last
+    /// session, the message is from a restored backlog, and is on its way again.
+    pub(super) fn reopen_for_backlog(&mut self, key: MessageKey, to: &SessionKey) {
+        if self.now >= self.held_until(&to.broker) {
+            return;
+        }
+        let Some(message) = self.messages.get(key) else { return };
+        let has_ended =
+            |it: &Delivery| it.to == *to && it.progress == DeliveryProgress::SessionEnded;
+        if let Some(index) = message.deliveries.iter().position(has_ended) {
+            self.reopen_delivery(to, (key, index));
+        }
     }
 
     /// The backlog of the machine that has got a message, unless that has started again since.

@@ -71,6 +71,7 @@ impl Ledger {
             } => {
                 if let Some(key) = self.messages.key_by_number(board, *message) {
                     self.add_unforeseen_delivery(key, &key_of(client));
+                    self.reopen_for_backlog(key, &key_of(client));
                 }
             }
             BrokerEvent::Subscribed { client, filter, .. } => {
@@ -79,10 +80,11 @@ impl Ledger {
             BrokerEvent::Unsubscribed { client, filter } => {
                 self.unsubscribed(&key_of(client), filter);
             }
-            BrokerEvent::Disconnected { client, reason }
-                if Ending::parse(reason) != Some(Ending::Disconnect) =>
-            {
-                self.brokers.make_wills_due(&key_of(client));
+            BrokerEvent::Disconnected { client, reason } => {
+                if Ending::parse(reason) != Some(Ending::Disconnect) {
+                    self.brokers.make_wills_due(&key_of(client));
+                }
+                self.abandon_unaccepted(&key_of(client));
             }
             BrokerEvent::Connected { client, .. } => {
                 self.unread.awaiting_connack.insert(key_of(client));

@@ -168,11 +168,12 @@ impl Received {
         let [how, short_how] = self.how.texts();
         let payload = self.payload_text();
         let whole = format!("{}: {payload}", self.topic);
-        let mut texts = vec![format!("{whole}, {how}")];
-        if self.how == Arrival::Live {
-            texts.push(whole);
-            if message == self.topic.as_str() {
-                texts.push(payload.clone());
+        let mut texts = Vec::new();
+        // `message` leaves out a long payload, for which a card may have room.
+        if message != whole {
+            texts.push(format!("{whole}, {how}"));
+            if self.how == Arrival::Live {
+                texts.extend([whole, payload.clone()]);
             }
         }
         texts.push(format!("{message}, {how}"));

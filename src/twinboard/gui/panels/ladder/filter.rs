@@ -90,8 +90,10 @@ impl RowFilter {
     fn shows_kind(&self, packet: &PacketEvent) -> bool {
         let is_ping = packet.packet().is_some_and(|packet| packet.kind().is_ping());
         let is_about_broker = packet.topic().is_some_and(|it| it.as_str().starts_with("$SYS/"));
-        let is_folded = !self.each_packet && packet.publish().is_some_and(standby::is_routine);
-        self.background || !(is_ping || (is_about_broker || is_folded) && self.words.is_empty())
+        let is_standby_routine =
+            !self.each_packet && packet.publish().is_some_and(standby::is_routine);
+        let needs_word = is_about_broker || is_standby_routine;
+        self.background || !(is_ping || needs_word && self.words.is_empty())
     }
 }
 

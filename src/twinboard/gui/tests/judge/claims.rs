@@ -110,7 +110,7 @@ impl Claims {
             // The loss at one broker stands, and the client has got the message from another.
             let is_from_another = is_lost && truth.clients.moved.contains(&item.0);
             ensure(
-                loss.is_none() || is_copy || is_from_another,
+                loss.is_none() || is_copy || is_from_another || truth.may_be_from_backlog(item),
                 "called lost, and then received",
                 (item, loss),
             )?;
@@ -185,8 +185,9 @@ impl ClaimedHops {
                 }
                 state => !state.is_loss() && !state.is_unwanted(),
             });
+            // A broker that computes can hold the copy for a client that has missed the original.
+            let was_away = truth.computes() && states == [HopState::Dropped(DropReason::Away)];
             // A copy gets its hop when it is sent. Until then, the journey must not deny it.
-            let was_away = states == [HopState::Dropped(DropReason::Away)];
             let may_be_copy = held.may_be_copy
                 || was_away && truth.retained.contains(&held.item.1)
                 || states.is_empty() && truth.is_retained_from_before_rule(&held.item)
@@ -265,14 +266,17 @@ fn false_claim(
             always_had(&|session| is_receiver(session) && subscribes(session)),
             "there was a session",
         ),
-        // A broker that computes may accept a message after its receiver has left.
-        HopState::Dropped(DropReason::Away) => (
-            super::recovery::backlog_time(&cx.system).is_zero()
-                && always_had(&|session| {
-                    is_receiver(session) && session.connected && subscribes(session)
-                }),
-            "the receiver was not offline",
-        ),
+        HopState::Dropped(DropReason::Away) => {
+            let is_online = |session: &SessionStatus| {
+                is_receiver(session) && session.connected && subscribes(session)
+            };
+            // A broker that computes may accept a message after its receiver has left.
+            let mut later = truth.sessions_while_waiting(broker, visit.at);
+            (
+                always_had(&is_online) && later.all(|sessions| sessions.iter().any(is_online)),
+                "the receiver was not offline",
+            )
+        }
         HopState::Silenced => {
             (!is_silent() && !is_silent_behind_balancer(), "the cable is not cut")
         }

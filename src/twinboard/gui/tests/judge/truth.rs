@@ -26,6 +26,7 @@ use twinboard_messaging::mqtt::{ClientId, Direction, Message, Packet, PacketId, 
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
+use super::recovery::backlog_time;
 
 /// A message is known by its payload, because bridges and aliases change its topic.
 type Content = Bytes;
@@ -83,6 +84,10 @@ pub(super) struct Truth {
     received_earlier: BTreeSet<Item>,
     /// The sessions of a broker at each time at which it has read a message.
     pub read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
+    /// The sessions of each broker that computes, each time that it has accepted a message.
+    accepted: BTreeMap<HostName, Vec<SessionsAt>>,
+    /// What was in a broker's backlog when a client connected or subscribed there.
+    in_backlog: BTreeSet<Item>,
     /// How often clients have published each content, in all starts of the lab.
     published: BTreeMap<Content, usize>,
     wills: BTreeSet<Content>,
@@ -306,8 +311,9 @@ impl Truth {
         let is_peer = self.bridges().any(|bridge| bridge.peer && bridge.remote_clientid == *client);
         let had_subscribed = had_subscribed && !(is_peer && retain);
         // A broker that computes also queues what it sends with QoS 0.
-        let qos = message.qos.min(granted.filter(|_| !is_bridge).unwrap_or(message.qos));
-        if had_subscribed && qos > QoS::AtMostOnce && !self.early.contains(&item) {
+        let is_downgraded = self.computes() && !is_bridge && granted == Some(QoS::AtMostOnce);
+        let has_qos0 = message.qos == QoS::AtMostOnce || is_downgraded;
+        if had_subscribed && !has_qos0 && !self.early.contains(&item) {
             self.subscribed_for.insert(item.clone());
         }
         self.held.push(Held {
@@ -325,6 +331,11 @@ impl Truth {
                 self.last_read.insert(publish.payload.clone(), at);
                 self.read.entry((broker, publish.payload)).or_default().push((at, sessions));
             }
+            Sighting::Accepted { at, broker, sessions } => {
+                if self.computes() {
+                    self.accepted.entry(broker).or_default().push((at, sessions));
+                }
+            }
             Sighting::Answered { at, broker, connection, sessions } => {
                 let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
                 let is_subscribed = sessions
@@ -332,6 +343,10 @@ impl Truth {
                     .any(|session| session.client == client && !session.subscriptions.is_empty());
                 self.clients.note_broker(&client, &broker_name(&self.system, &broker));
                 self.clients.note_session(client, at, is_subscribed);
+            }
+            Sighting::Backlog { connection, payloads } => {
+                let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
+                self.in_backlog.extend(payloads.into_iter().map(|it| (client.clone(), it)));
             }
             Sighting::SessionEnded { at, client, queued } => {
                 self.clients.note_ended_session(client, at, queued);
@@ -547,6 +562,28 @@ impl Truth {
         publications.any(|publication| {
             publication.payload == *content && publication.qos == QoS::AtMostOnce
         })
+    }
+
+    /// Whether a broker of the system has `work_ms`.
+    pub(super) fn computes(&self) -> bool {
+        !backlog_time(&self.system).is_zero()
+    }
+
+    /// Whether a new clean session may have got from the backlog what its client's last one had lost.
+    pub(super) fn may_be_from_backlog(&self, item: &Item) -> bool {
+        self.in_backlog.contains(item) && self.may_end.contains(&item.0)
+    }
+
+    /// The sessions of a broker that computes, at each time at which it may have accepted a message
+    /// that has come at `came_at`.
+    pub(super) fn sessions_while_waiting(
+        &self,
+        broker: &HostName,
+        came_at: Duration,
+    ) -> impl Iterator<Item = &Vec<SessionStatus>> {
+        let wait = came_at..=came_at + backlog_time(&self.system);
+        let accepted = self.accepted.get(broker).into_iter().flatten();
+        accepted.filter(move |(at, _)| wait.contains(at)).map(|(_, sessions)| sessions)
     }
 
     /// When a broker has last read a message with this content; zero if none has.
