@@ -161,3 +161,28 @@ fn the_line_says_that_the_broker_has_a_click_only_after_its_acknowledgement() {
         "Published sensors/card1 with QoS 0, so unconfirmed.",
     );
 }
+
+#[test]
+fn a_state_on_the_map_does_not_touch_its_note_at_any_width() {
+    let mut lab = SimLab::builtin("dual-board");
+    let snapshot = lab.click(CARD2, 4).act(CARD2, Action::Restart).snapshot();
+    let mut gaps = Vec::new();
+    for width in (1330..1400_u16).step_by(3) {
+        let app = TestApp::sized(&snapshot, vec2(width.into(), LAPTOP.y));
+        let places = |words: &'static str| {
+            app.harness.output().shapes.iter().filter_map(move |clipped| match &clipped.shape {
+                egui::Shape::Text(text) if text.galley.text() == words => {
+                    Some(text.galley.rect.translate(text.pos.to_vec2()))
+                }
+                _ => None,
+            })
+        };
+        for state in places("KO") {
+            let is_beside = |note: &Rect| {
+                state.y_range().contains(note.center().y) && note.right() > state.right()
+            };
+            gaps.extend(places("retained").filter(is_beside).map(|it| it.left() - state.right()));
+        }
+    }
+    assert!(!gaps.is_empty() && gaps.iter().all(|gap| *gap >= 1.5), "{gaps:?}");
+}

@@ -22,6 +22,8 @@ const LIFT: f32 = 3.0;
 const SQUARE_CORNER: f32 = 2.0;
 /// The height of a line of small text, as a multiple of its font size.
 const LINE: f32 = 1.2;
+/// The least space behind a state, in points.
+const GAP: f32 = 2.0;
 
 /// The font sizes that all tiles of a program's window share.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -169,7 +171,7 @@ impl SensorFace<'_> {
 
     /// If a broker had kept the message with the state, this paints "retained" or "was queued" at the
     /// right edge of `room`, or an icon for that. `taken` is the width that must stay free. Returns
-    /// the width that it has used. It is for a tile without a line for its note.
+    /// the width that it has used, with a gap. It is for a tile without a line for its note.
     fn paint_kept(&self, painter: &Painter, room: Rect, taken: f32, colour: Color32) -> f32 {
         let is_plain = matches!(self.accuracy, Accuracy::Right | Accuracy::Late(_));
         let (word, icon) = match self.kept() {
@@ -182,7 +184,7 @@ impl SensorFace<'_> {
         if let Some(galley) = text::fitting(painter, &[word], &self.sizes.small_font(), free) {
             let place =
                 text::put(painter, room.right_center(), Align2::RIGHT_CENTER, galley, colour);
-            return place.width();
+            return place.width() + GAP;
         }
         let size = self.sizes.small;
         if free < size {
@@ -190,13 +192,13 @@ impl SensorFace<'_> {
         }
         let centre = room.right_center() - vec2(size / 2.0, 0.0);
         text::icon(painter, centre, icon, FontId { size, ..self.sizes.icon_font() }, colour);
-        size
+        size + GAP
     }
 
     /// The width that the symbol and the value need in this font size.
     fn state_width(&self, painter: &Painter, size: f32) -> f32 {
         let font = FontId::new(size, bold_family());
-        size + text::line(painter, self.value(), font, f32::INFINITY).size().x + 2.0
+        size + text::line(painter, self.value(), font, f32::INFINITY).size().x + GAP
     }
 
     /// The name, the state below it, and perhaps the note.
