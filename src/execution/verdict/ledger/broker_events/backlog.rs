@@ -19,7 +19,7 @@ pub(in crate::verdict::ledger) struct Backlog {
     restored: usize,
     /// Until when it may be computing.
     until: Duration,
-    /// The messages that it has not accepted before it closed their connections.
+    /// The messages that it has refused by closing their connections.
     abandoned: BTreeSet<MessageKey>,
 }
 
@@ -62,7 +62,7 @@ impl Ledger {
             })
     }
 
-    /// A broker has closed the connection of a client, and reads nothing more from it.
+    /// A broker has closed a connection to refuse a message, and reads nothing more from it.
     pub(super) fn abandon_unaccepted(&mut self, client: &SessionKey) {
         if self.now >= self.held_until(&client.broker) {
             return;

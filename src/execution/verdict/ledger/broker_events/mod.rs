@@ -84,7 +84,10 @@ impl Ledger {
                 if Ending::parse(reason) != Some(Ending::Disconnect) {
                     self.brokers.make_wills_due(&key_of(client));
                 }
-                self.abandon_unaccepted(&key_of(client));
+                if DropReason::of_ending(reason).is_some() {
+                    let client = self.assigned_ids.of_last_ended(board, client).unwrap_or(client);
+                    self.abandon_unaccepted(&key_of(client));
+                }
             }
             BrokerEvent::Connected { client, .. } => {
                 self.unread.awaiting_connack.insert(key_of(client));

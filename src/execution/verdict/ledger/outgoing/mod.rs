@@ -23,7 +23,7 @@ use self::matching::PublishMatch;
 use self::wrong_delivery::ReportedPublish;
 use super::Ledger;
 use super::journey_log::Recorder;
-use super::message::{DeliveryProgress, Message, MessageKey};
+use super::message::{DeliveryProgress, Message, MessageKey, arrived_publishes};
 use super::session::DeliveryKey;
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::quirks::Quirk;
@@ -216,11 +216,17 @@ impl Ledger {
                 && !copy.has_pubrel()
                 && copy.last_publish().is_some_and(|last| last.connection.number != sent.connection)
         });
+        // A restored backlog goes to each new clean session, whatever its client has got before.
+        let is_from_backlog = !session.persistent
+            && self.now < self.held_until(&to.broker)
+            && arrived_publishes(&message.deliveries[index].packets)
+                .filter_map(|entry| entry.packet_event())
+                .all(|earlier| earlier.connection.number != sent.connection);
         self.count_arrival(to, key);
         match repeat {
             Repeat::Copy => {}
             Repeat::Allowed => self.counts.repeats += 1,
-            Repeat::Duplicate if is_earlier_copy_lost => {}
+            Repeat::Duplicate if is_earlier_copy_lost || is_from_backlog => {}
             Repeat::Duplicate => self.add_duplicate(message_key, to, sent.entry),
         }
     }

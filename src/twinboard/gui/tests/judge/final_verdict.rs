@@ -200,6 +200,8 @@ impl<'a> FinalVerdict<'a> {
             && !self.truth.retained.contains(&item.1)
             // Each broker of a bridge has a session of its own for it. The account counts that duplicate.
             && self.truth.remote_ends(&item.1).count() < 2
+            // So it does if a new clean session gets the message from a restored backlog.
+            && !self.truth.may_be_from_backlog(&item)
         {
             let has_cause = way.iter().any(|((broker, _), _)| self.has_cause(broker));
             ensure(has_cause, "a program gets a message twice without a word", details)?;

@@ -401,7 +401,7 @@ fn the_lab_tells_the_truth_about_primary_and_backup() {
 fn the_lab_tells_the_truth_about_a_pair_that_computes() {
     let lab = Lab::builtin("primary-backup");
     // In these, a client or a machine comes or leaves while messages wait for the backlog.
-    let hard_seeds = [9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265]
+    let hard_seeds = [9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265, 450, 636]
         .into_iter()
         .filter(|_| seeds().count() > 1);
     let schedules = seeds().chain(hard_seeds).map(|seed| (&lab, generator::schedule(&lab, seed)));
