@@ -234,6 +234,24 @@ impl Broker {
         }
     }
 
+    /// Handles the blocked packets of a client's closed connection now. They need its session, which
+    /// is about to end.
+    pub(in crate::broker) fn unblock_closed(&mut self, client: &ClientId) {
+        let Some(key) = self.closing_session(client) else { return };
+        let mut waiting = self.flow.blocked.iter().copied();
+        let Some(conn) = waiting.find(|conn| self.session_of(*conn) == Some(key)) else { return };
+        let blocked = self.connections.get_mut(&conn).and_then(|it| it.blocked.take());
+        let Some(blocked) = blocked else { return };
+        self.flow.bytes -= blocked.bytes;
+        for packet in blocked.packets {
+            // Packets after a DISCONNECT or a protocol error are ignored.
+            if self.connections.contains_key(&conn) {
+                self.handle_packet(conn, PeerKind::Client(key), packet);
+            }
+        }
+        self.connection_closed(conn, "all its packets are handled");
+    }
+
     /// Decides whether publishers wait for a session. Must be called when its queue has changed.
     pub(in crate::broker) fn update_congestion(&mut self, key: SessionKey) {
         let limits = &self.settings.limits;

@@ -315,6 +315,10 @@ impl Broker {
         // bridge connects again.
         let has_answer = self.is_v5(conn) && !self.is_bridge_to_peer(key);
         let id = match publish.packet_id {
+            // The client has left while the message waited, so no closing can report the refusal.
+            None if self.connections.get(&conn).is_some_and(|it| it.closed) => {
+                return self.emit_not_accepted(key, publish, reason);
+            }
             Some(id) if has_answer => id,
             _ => return self.close_with_reason(conn, Reason::QuotaExceeded, &text),
         };

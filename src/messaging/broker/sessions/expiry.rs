@@ -71,6 +71,7 @@ impl Broker {
 
     /// Lets the session of a client that is not connected expire now.
     pub(in crate::broker) fn end_session_now(&mut self, client: &ClientId) {
+        self.unblock_closed(client);
         let found = self.sessions.find(client);
         if let Some(key) = found.filter(|key| self.sessions[*key].conn.is_none()) {
             self.sessions[key].ends_at = Some(self.now);

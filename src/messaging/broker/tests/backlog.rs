@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::test_bench::*;
+use crate::broker::event::DropReason;
 
 const NOTHING: [&str; 0] = [];
 
@@ -112,6 +113,47 @@ fn a_publisher_waits_behind_ten_messages_but_for_one_computation_only() {
     assert_eq!(bench.take_sent(publisher).len(), 10);
     bench.wait(millis(600));
     bench.expect(publisher, [puback(11)]);
+}
+
+#[test]
+fn a_waiting_message_that_is_refused_after_its_publisher_has_left_is_reported() {
+    let (mut bench, publisher) = computing(100, 100);
+    publish_numbers(&mut bench, publisher, 1..=10);
+    let leaver = bench.connect("leaver", CLEAN);
+    for topic in ["first", "second"] {
+        bench.send(leaver, retain(publish(topic, "x", Q0, 0)));
+    }
+    bench.send(leaver, disconnect());
+    bench.cut(leaver);
+    bench.input(Input::StoreFull { reason: Some("no space".to_owned()) });
+    bench.wait(millis(100));
+    let refused = bench.events.iter().filter_map(|event| match event {
+        Event::Dropped { topic, reason: DropReason::Store, .. } => Some(topic.as_str()),
+        _ => None,
+    });
+    assert_eq!(refused.collect::<Vec<_>>(), ["first", "second"]);
+}
+
+#[test]
+fn a_session_that_is_ended_by_hand_first_publishes_its_waiting_messages() {
+    for (clean, has_disconnected) in [(CLEAN, false), (CLEAN, true), (KEEP_SESSION, false)] {
+        let (mut bench, publisher) = computing(100, 100);
+        let reader = bench.connect("reader", CLEAN);
+        bench.subscribe(reader, "u", Q0);
+        publish_numbers(&mut bench, publisher, 1..=10);
+        let leaver = bench.connect("leaver", clean);
+        bench.send(leaver, publish("u", "a", Q1, 1));
+        bench.send(leaver, publish("u", "b", Q0, 0));
+        if has_disconnected {
+            bench.send(leaver, disconnect());
+        }
+        bench.cut(leaver);
+        bench.input(Input::EndSession { client: ClientId::new("leaver") });
+        let sessions = bench.broker.status().sessions;
+        assert!(sessions.iter().all(|session| session.client.as_str() != "leaver"));
+        bench.wait(secs(2));
+        assert_eq!(bench.take_payloads(reader), ["a", "b"]);
+    }
 }
 
 #[test]
