@@ -22,7 +22,7 @@ const LIFT: f32 = 3.0;
 const SQUARE_CORNER: f32 = 2.0;
 /// The height of a line of small text, as a multiple of its font size.
 const LINE: f32 = 1.2;
-/// The least space behind a state, in points.
+/// The least space between a tile's state and its note, in points.
 const GAP: f32 = 2.0;
 
 /// The font sizes that all tiles of a program's window share.
