@@ -320,9 +320,7 @@ impl Ledger {
     fn lose_if_unsaved(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
         // In a split brain, only the other machine lacks it.
-        if self.backlog_of(message).is_some()
-            && message.machine().is_some_and(|machine| self.restarts.is_running(machine))
-        {
+        if self.is_at_computing_machine(message) {
             return;
         }
         let unsaved = self.doubts.deliveries_of(key).into_iter();
@@ -403,7 +401,9 @@ impl Ledger {
         let message = match packet.packet_id {
             Some(id) => match session.incoming.get(&id) {
                 Some(incoming) => Some(incoming.message),
-                None => self.only_message_without_client_id(&from.broker, topic, id),
+                None => self
+                    .only_message_without_client_id(&from.broker, topic, id)
+                    .or_else(|| self.finished_at_other_machine(from, topic, id)),
             },
             // The ledger has no messages on these topics.
             None if super::is_brokers_own(topic) && !is_for_bridge(topic) => None,

@@ -181,7 +181,7 @@ impl Ledger {
                 self.assigned_ids.follow(&broker, event, &self.protocol.tracker);
                 Recorder::of(self).follow_broker_event(&broker, event, entry);
                 self.record_broker_event(&broker, event, entry);
-                self.doubt_last_wills(board, &broker, event);
+                self.doubt_last_messages(board, &broker, event);
             }
             Event::Program { program, event: program::Event::Ignored { topic, reason } } => {
                 self.record_ignored_message(program, topic, reason);

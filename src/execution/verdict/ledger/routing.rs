@@ -182,8 +182,9 @@ impl Ledger {
         );
         renewed.retain(|new| !self.is_for_unread_subscription(message, new));
         for new in renewed {
-            let Some(message) = self.messages.get_mut(key) else { return };
             let to = new.to.clone();
+            let has_returned = self.has_returned_for(key, &to);
+            let Some(message) = self.messages.get_mut(key) else { return };
             let index = match message.deliveries.iter().position(|old| old.to == to) {
                 // The broker has lost this session meanwhile. The delivery counts as lost when the
                 // broker acknowledges the message.
@@ -195,6 +196,9 @@ impl Ledger {
                 _ if has_ended(&new) => continue,
                 // The client has a session again, so its ended delivery is reopened.
                 Some(index) if has_ended(&message.deliveries[index]) => index,
+                Some(index) if has_returned && message.deliveries[index].packets.is_empty() => {
+                    index
+                }
                 Some(_) => continue,
                 None => {
                     message.deliveries.push(new);

@@ -77,13 +77,13 @@ impl Ledger {
         let session = self.session(remote);
         let is_unknown = !session.seen_from_start && session.subscriptions.is_empty();
         let Some(bridge) = self.bridges.local(local).filter(|_| is_unknown) else { return };
-        // With MQTT 5, a bridge subscribes with the options that the bridge bit implies.
-        let is_private = connect.bridge || connect.level == ProtocolLevel::V5;
+        // The bridge bit implies these two options. With MQTT 5, a bridge sets them itself.
+        let has_bridge_options = connect.bridge || connect.level == ProtocolLevel::V5;
         for (_, rule) in bridge.rules.clone().subscribing(Direction::In) {
             let filter = rule.filter(Direction::In);
             let options = SubscribeOptions {
-                no_local: is_private,
-                retain_as_published: is_private,
+                no_local: has_bridge_options,
+                retain_as_published: has_bridge_options,
                 ..rule.qos().into()
             };
             self.session(remote).add_subscription(filter, options, at);
@@ -149,9 +149,15 @@ impl Ledger {
     /// Ends the pending deliveries that were expected for a subscription which the broker does not
     /// have. `is_affected` selects their messages.
     fn withdraw_deliveries(&mut self, key: &SessionKey, is_affected: impl Fn(&Message) -> bool) {
-        self.end_pending(key, Loss::NoSession { is_clean: false }, |session, message, delivery| {
-            is_affected(message) && !delivery.owed && session.count_matching(&message.topic) == 0
-        });
+        self.end_pending(
+            key,
+            Loss::NoSession { is_clean: false },
+            |_, session, message, delivery| {
+                is_affected(message)
+                    && !delivery.owed
+                    && session.count_matching(&message.topic) == 0
+            },
+        );
     }
 
     /// Records an UNSUBSCRIBE. Until UNSUBACK, messages may still come, but are not owed.

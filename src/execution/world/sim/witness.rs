@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use twinboard_configuration::system::{CableName, HostName, NodeName};
+use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::broker::status::{Role, SessionStatus};
 use twinboard_messaging::broker::{Broker, Event, Input, Output, StoredState};
 use twinboard_messaging::mqtt::packet::Publish;
@@ -47,9 +48,14 @@ pub enum Sighting {
     /// A broker with these sessions accepts a message. One that computes may have read it long ago.
     Accepted { at: Duration, broker: HostName, sessions: Vec<SessionStatus> },
     /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
-    Answered { at: Duration, broker: HostName, connection: u64, sessions: Vec<SessionStatus> },
-    /// A broker sends a CONNACK or a SUBACK while its backlog has these payloads.
-    Backlog { connection: u64, payloads: Vec<Bytes> },
+    Answered {
+        at: Duration,
+        broker: HostName,
+        connection: u64,
+        sessions: Vec<SessionStatus>,
+        /// The messages from before its start that it has not computed yet.
+        restored: Vec<PayloadDigest>,
+    },
     /// A step ends a session, whose queue has these payloads.
     SessionEnded { at: Duration, client: ClientId, queued: Vec<Bytes> },
     /// A client's library gives a message to its program.
@@ -160,16 +166,14 @@ impl Sim {
             && let Some(broker) = self.broker(node)
         {
             let sessions = broker.status().sessions;
+            let restored = broker.inventory().backlog.iter().map(|it| it.payload).collect();
             self.witness(Sighting::Answered {
                 at: self.now,
                 broker: self.nodes[node.0].name.clone(),
                 connection,
                 sessions,
+                restored,
             });
-            let stored = self.disk(node).stored_state();
-            let backlog = stored.backlog().into_iter().flatten();
-            let payloads = backlog.map(|(_, it)| stored.messages[&it.id].payload.clone()).collect();
-            self.witness(Sighting::Backlog { connection, payloads });
         }
     }
 

@@ -47,6 +47,16 @@ impl<'a> Hop<'a> {
         self.delivery.is_some_and(|delivery| delivery.last_publish().is_some())
     }
 
+    /// Whether the broker has started without this delivery, and no cable can still hold it.
+    pub(super) fn is_unsaved(&self) -> bool {
+        let doubts = &self.ledger.doubts;
+        let is_lacking = doubts.deliveries_of(self.message.key).into_iter().any(|key| {
+            self.message.deliveries[key.1].to == *self.to.session
+                && doubts.reason_of_loss(key).is_some()
+        });
+        is_lacking && self.session.is_none_or(|session| session.connection.is_none())
+    }
+
     /// Returns `None` if the ledger has forgotten what followed.
     pub(super) fn finding(&self) -> Option<Finding> {
         let name = self.to.subscriber.map(|subscriber| &subscriber.account.name);
@@ -72,7 +82,10 @@ impl<'a> Hop<'a> {
     /// Whether the broker has had the time and the room to send the message.
     fn is_overdue(&self) -> bool {
         let since = self.message.incoming_packets.last().map(|entry| entry.at).unwrap_or_default();
-        self.session.is_some_and(|session| session.queue.is_late(since, self.ledger.now))
+        self.session.is_some_and(|session| {
+            session.queue.is_late(since, self.ledger.now)
+                || self.ledger.has_had_time_for(self.message, &session.queue)
+        })
     }
 
     /// Whether the receiver has been without a connection at some time since the message came.
@@ -136,6 +149,12 @@ impl<'a> Hop<'a> {
         let undecided = match self.search.hop_states().state(self.message, delivery, delay) {
             HopState::Lost(Loss::SetAside) => return Reason::Miss(Miss::SetAside),
             HopState::Lost(_) | HopState::Dropped(DropReason::Away) => {
+                return Reason::Miss(self.why_lost(delivery));
+            }
+            // Nobody repeats a message with QoS 0.
+            HopState::Unacknowledged
+                if self.message.packet_id.is_none() && !delivery.progress.is_open() =>
+            {
                 return Reason::Miss(self.why_lost(delivery));
             }
             HopState::Dropped(reason) => return Reason::Miss(Miss::Dropped(reason)),

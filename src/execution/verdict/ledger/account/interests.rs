@@ -110,6 +110,7 @@ impl Ledger {
         if let Some(gap) = gap
             && gap.filters.remove(filter)
         {
+            gap.last_entry = self.entries.last_number();
             let first_message = gap.first_message;
             self.add_interest(id, filter, no_local);
             self.open_gap(id, filter, no_local, first_message);
@@ -274,6 +275,7 @@ impl Ledger {
                 filters: filters.into_iter().collect(),
                 is_voluntary,
                 first_message: oldest.unwrap_or(JourneyKey(self.entries.last_number())),
+                last_entry: 0,
             };
             if let Some(subscriber) = self.book.subscribers.get_mut(id) {
                 subscriber.gap = if has_gap { Some(gap) } else { None };

@@ -68,7 +68,7 @@ pub(super) struct Book {
     /// The newest message with the retain flag on each topic of each broker.
     retained: BTreeMap<(Topic, Endpoint), MessageKey>,
     /// The messages that a native broker has refused by closing their connection.
-    refused: BTreeMap<MessageKey, Refusal>,
+    pub(super) refused: BTreeMap<MessageKey, Refusal>,
     published: u64,
     /// When a command has last ended each program and each broker.
     node_ends: BTreeMap<NodeName, Duration>,
@@ -247,7 +247,8 @@ impl Ledger {
             self.book.uncounted.insert(Uncounted::DuringEdit);
         }
         let is_allowed = self.may(publisher, Action::Write, topic);
-        // Twinboard's own broker reports what it refuses, so `may` does not know its first ACL.
+        // `may` ignores the ACL with which a native broker has started, because that broker reports
+        // what it refuses. The report comes too late for the count.
         let login = self.tracker().connection(event.connection.number).map(Login::of);
         let counts_as_published =
             is_from_client && self.acl_allows(publisher, login.as_ref(), Action::Write, topic);

@@ -111,8 +111,11 @@ impl Receiver<'_> {
             }
             None => subscriber.account.is_group(),
         };
+        // A client that has come back also misses what comes between its CONNECT and its SUBSCRIBE.
+        let is_in_gap = subscriber.gap.as_ref().is_some_and(|gap| entry < gap.last_entry);
         let is_leaving = matches!(subscriber.identity, Identity::Session(_))
             && is_of_last_connection
+            && !is_in_gap
             && matches!(cause.reason, Reason::Miss(Miss::CleanSession | Miss::Qos0Offline));
         if is_leaving { Finding::NotCounted } else { finding }
     }
@@ -324,7 +327,7 @@ impl Walk<'_> {
                         && !ledger.is_released_unsaved(message))
                     || (!ledger.brokers.reports(&message.broker)
                         && message.qos_on_arrival() == QoS::AtLeastOnce);
-                let here = if may_have_it { hop.finding() } else { None };
+                let here = if may_have_it && !hop.is_unsaved() { hop.finding() } else { None };
                 let here = here.filter(|finding| finding.is(Outcome::OnItsWay));
                 return here.into_iter().chain(with_sender).min();
             }

@@ -74,6 +74,8 @@ pub(super) struct Subscriber {
 pub(super) struct Gap {
     pub filters: BTreeSet<Filter>,
     pub first_message: JourneyKey,
+    /// The entry of the SUBSCRIBE that has ended it; 0 while it lasts.
+    pub last_entry: u64,
     /// Whether the client has left with DISCONNECT, and had a clean session and QoS 0.
     pub is_voluntary: bool,
 }

@@ -80,14 +80,10 @@ impl Ledger {
             BrokerEvent::Unsubscribed { client, filter } => {
                 self.unsubscribed(&key_of(client), filter);
             }
-            BrokerEvent::Disconnected { client, reason } => {
-                if Ending::parse(reason) != Some(Ending::Disconnect) {
-                    self.brokers.make_wills_due(&key_of(client));
-                }
-                if DropReason::of_ending(reason).is_some() {
-                    let client = self.assigned_ids.of_last_ended(board, client).unwrap_or(client);
-                    self.abandon_unaccepted(&key_of(client));
-                }
+            BrokerEvent::Disconnected { client, reason }
+                if Ending::parse(reason) != Some(Ending::Disconnect) =>
+            {
+                self.brokers.make_wills_due(&key_of(client));
             }
             BrokerEvent::Connected { client, .. } => {
                 self.unread.awaiting_connack.insert(key_of(client));
@@ -99,7 +95,7 @@ impl Ledger {
             BrokerEvent::Published { message, packet, client, topic, .. } => {
                 broker.first_number.get_or_insert(*message);
                 if let Event::Broker { board: machine, .. } = &entry.event {
-                    self.note_backlog(machine, None);
+                    self.note_backlog(machine);
                 }
                 let Some(client) = client else { return };
                 // A message of a client that has come without a packet is its will.
@@ -109,6 +105,9 @@ impl Ledger {
                 };
                 if let Some(key) = self.record_number(&key_of(client), *message, topic, packet) {
                     Recorder::of(self).tag_with_message(entry, key);
+                    if let Event::Broker { board: machine, .. } = &entry.event {
+                        self.note_acceptance(machine, key);
+                    }
                 }
             }
             BrokerEvent::Dropped { .. } => self.record_drop(board, event, entry),

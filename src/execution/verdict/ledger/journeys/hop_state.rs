@@ -13,7 +13,7 @@ use crate::verdict::LOST_AFTER;
 use crate::verdict::journey::{HopState, Loss};
 use crate::verdict::ledger::doubts::Doubts;
 use crate::verdict::ledger::{
-    Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, Session, SessionKey,
+    Delivery, DeliveryProgress, DeliveryStatus, Ledger, Message, MessageKey, Session, SessionKey,
 };
 
 /// What the states of deliveries depend on at one moment. Its cost does not grow with the number
@@ -31,6 +31,8 @@ pub(in crate::verdict::ledger) struct HopStates {
     reporting: BTreeSet<Endpoint>,
     /// The brokers whose packets may wait for a standby that does not answer.
     awaiting_standby: BTreeSet<Endpoint>,
+    /// The messages that may wait for room in a backlog.
+    awaiting_backlog: BTreeSet<MessageKey>,
     pub(super) open_connections: BTreeSet<u64>,
     /// The sessions whose CONNECT has no answer yet, each with its cable.
     pub(super) connecting: BTreeMap<Arc<SessionKey>, CableName>,
@@ -80,6 +82,7 @@ impl HopStates {
                 .filter(|broker| ledger.awaits_standby(broker))
                 .cloned()
                 .collect(),
+            awaiting_backlog: ledger.waiting_for_backlogs(),
             now: ledger.now,
         }
     }
@@ -117,6 +120,12 @@ impl HopStates {
             }
             (_, DeliveryProgress::Unknown) => HopState::Unknown,
             (_, progress) => match delay {
+                // The client may return before a broker that computes accepts the message.
+                Some(HopState::Dropped(DropReason::Away))
+                    if self.awaiting_backlog.contains(&message.key) =>
+                {
+                    HopState::InFlight
+                }
                 Some(loss) if loss.is_loss() && delivery.packets.is_empty() => loss.clone(),
                 Some(HopState::BeyondQueueLimit) if progress == DeliveryProgress::NotSent => {
                     HopState::BeyondQueueLimit
@@ -211,6 +220,7 @@ impl HopStates {
         if delivery.owed
             || was_queued
             || waits_with_others
+            || (is_renewed && *now < session.queue.held_until)
             || awaiting_standby.contains(&message.broker)
         {
             return HopState::InFlight;

@@ -32,7 +32,7 @@ pub struct Journeys {
     entries: EntryLog,
     hops: HopStates,
     items: SharedItems,
-    /// For each broker with a standby, the machine that serves its clients.
+    /// For each broker with a standby, the machine that has its queues.
     active_machines: BTreeMap<Endpoint, Endpoint>,
 }
 

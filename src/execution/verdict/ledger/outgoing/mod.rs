@@ -216,9 +216,8 @@ impl Ledger {
                 && !copy.has_pubrel()
                 && copy.last_publish().is_some_and(|last| last.connection.number != sent.connection)
         });
-        // A restored backlog goes to each new clean session, whatever its client has got before.
         let is_from_backlog = !session.persistent
-            && self.now < self.held_until(&to.broker)
+            && self.is_in_restored_backlog(message)
             && arrived_publishes(&message.deliveries[index].packets)
                 .filter_map(|entry| entry.packet_event())
                 .all(|earlier| earlier.connection.number != sent.connection);

@@ -39,14 +39,14 @@ impl Ledger {
         self.tracker().same_brokers.machines(broker).cloned().collect()
     }
 
-    /// For each pair, a machine that serves its clients now.
+    /// For each pair, a machine that serves its clients now, or else the only one that has a state.
     pub(super) fn active_machines(&self) -> BTreeMap<Endpoint, Endpoint> {
-        let active = self.pairs.keys().filter_map(|broker| {
-            let machine = self
-                .machines(broker)
-                .into_iter()
-                .find(|machine| self.restarts.is_running(machine))?;
-            Some((broker.clone(), Endpoint::Board(machine)))
+        let active = self.pairs.iter().filter_map(|(broker, pair)| {
+            let machines = self.machines(broker);
+            let serving = machines.iter().find(|machine| self.restarts.is_running(machine));
+            let not_erased = machines.iter().find(|machine| !pair.is_empty(machine));
+            let machine = serving.or(not_erased.filter(|_| pair.count_empty() > 0))?;
+            Some((broker.clone(), Endpoint::Board(machine.clone())))
         });
         active.collect()
     }
@@ -58,18 +58,28 @@ impl Ledger {
             && self.connection_of(key).is_some_and(|open| !open.ends.has_end_at(machine))
     }
 
-    /// A machine that steps down still publishes the wills of its clients, but does not save them.
-    pub(super) fn doubt_last_wills(
+    /// A machine that steps down still publishes the wills of its clients, and the messages that
+    /// have waited for it, but does not save them.
+    pub(super) fn doubt_last_messages(
         &mut self,
         machine: &HostName,
         broker: &Endpoint,
         event: &BrokerEvent,
     ) {
-        if matches!(event, BrokerEvent::Published { .. } | BrokerEvent::Queued { .. })
-            && self.pairs.contains_key(broker)
-            && !self.restarts.is_running(machine)
-        {
-            self.journeys.doubt_unsaved_wills(broker, self.protocol.disk_delay(machine));
+        let (BrokerEvent::Published { message, .. } | BrokerEvent::Queued { message, .. }) = event
+        else {
+            return;
+        };
+        if !self.pairs.contains_key(broker) || self.restarts.is_running(machine) {
+            return;
+        }
+        self.journeys.doubt_unsaved_wills(broker, self.protocol.disk_delay(machine));
+        let key = self.messages.key_by_number(broker, *message);
+        let Some(message) = key.and_then(|key| self.messages.get(key)) else { return };
+        for (index, delivery) in message.deliveries.iter().enumerate() {
+            if !message.promised && delivery.progress.is_open() && delivery.qos > QoS::AtMostOnce {
+                self.doubts.may_be_unsaved((message.key, index));
+            }
         }
     }
 
@@ -81,7 +91,6 @@ impl Ledger {
         else {
             return;
         };
-        self.messages.restore_numbers(&broker, inventory);
         let pair = self.pairs.entry(broker.clone()).or_default();
         let is_old_start = pair.serves(board, &other);
         // If the other machine's disk was erased, this state is the only one left.
@@ -270,10 +279,12 @@ impl Ledger {
     /// Ends the pending deliveries that another machine than `board` had only in memory. No
     /// inventory has the messages with QoS 0, or those for a clean session.
     fn end_unstored_deliveries(&mut self, to: &SessionKey, board: &HostName, loss: Loss) {
-        let is_clean = !self.session(to).persistent;
-        self.end_pending(to, loss, |_, message, delivery| {
+        self.end_pending(to, loss, |ledger, session, message, delivery| {
+            let is_clean = !session.persistent;
             let is_unstored = delivery.qos == QoS::AtMostOnce || (is_clean && !delivery.owed);
-            is_unstored && message.machine() != Some(board)
+            let is_here = message.machine() == Some(board)
+                || (is_clean && ledger.is_in_restored_backlog(message));
+            is_unstored && !is_here
         });
     }
 }

@@ -56,7 +56,10 @@ impl Ledger {
         if let Some(opening) = self.restarts.opening_mut(&broker) {
             opening.add_backlog(inventory);
         }
-        self.note_backlog(board, Some(inventory.backlog.len()));
+        if self.machines(&broker).len() > 1 {
+            self.messages.restore_numbers(&broker, inventory);
+        }
+        self.restore_backlog(board, &inventory.backlog);
         self.machine_serves(board, inventory);
         if self.is_diverged(&broker) {
             self.adopt_sessions(&broker, inventory);
@@ -300,6 +303,7 @@ impl Ledger {
             if let Some(listed) = listed {
                 self.note_unread_publishes(&key, listed);
                 self.lose_queued_qos0(&key);
+                self.lose_held_qos0(&key);
             }
             let queue = listed.map(|listed| &listed.queue);
             self.journeys.lose_wills(&key, loss, |number| {
@@ -359,7 +363,7 @@ impl Ledger {
         if !self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) {
             return;
         }
-        self.end_pending(key, Loss::QueueGone, |_, message, delivery| {
+        self.end_pending(key, Loss::QueueGone, |_, _, message, delivery| {
             delivery.qos == QoS::AtMostOnce && (message.promised || message.packet_id.is_none())
         });
     }
@@ -381,6 +385,10 @@ impl Ledger {
         if !session.persistent && session.rules.is_none() {
             // The CONNACK that calls this session new may still be in its cable.
             session.may_be_forgotten |= is_connecting;
+            // A clean session is stored only for its will, without its subscriptions.
+            if !is_connecting && listed.will.is_some() && listed.subscriptions.items.is_empty() {
+                session.subscriptions.clear();
+            }
             session.persistent = true;
             session.expires_s = listed.expires_in_s;
             session.away_since = if session.connection.is_none() { Some(now) } else { None };
@@ -486,11 +494,13 @@ impl Ledger {
         &mut self,
         to: &SessionKey,
         loss: Loss,
-        is_chosen: impl Fn(&Session, &Message, &Delivery) -> bool,
+        is_chosen: impl Fn(&Self, &Session, &Message, &Delivery) -> bool,
     ) {
         let Some(session) = self.find_session(to) else { return };
         let chosen = session.pending.iter().filter(|(key, index)| {
-            self.messages.get(*key).is_some_and(|it| is_chosen(session, it, &it.deliveries[*index]))
+            self.messages
+                .get(*key)
+                .is_some_and(|it| is_chosen(self, session, it, &it.deliveries[*index]))
         });
         for delivery in chosen.copied().collect::<Vec<_>>() {
             self.end_delivery(to, delivery, DeliveryProgress::SessionEnded, loss);

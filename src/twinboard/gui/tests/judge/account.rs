@@ -11,7 +11,6 @@ use twinboard_execution::world::sim::World;
 use twinboard_messaging::mqtt::Topic;
 
 use super::claims::{Falsehood, ensure};
-use super::recovery::backlog_time;
 use super::truth::{Item, Truth};
 
 /// What the account says about each content for each client: no cause if it has arrived once.
@@ -99,7 +98,7 @@ pub(super) fn check(
 /// When all faults are undone, an old message is on its way only if a broker still has it.
 pub(super) fn check_at_rest(world: &World, truth: &Truth) -> Result<(), Falsehood> {
     for ((item, _), causes) in statements(world) {
-        let on_its_way = twinboard_execution::verdict::LOST_AFTER + backlog_time(world.system());
+        let on_its_way = twinboard_execution::verdict::LOST_AFTER + truth.backlog_time();
         let is_old = truth.last_read(&item.1) + on_its_way < world.now();
         let is_held = truth.held.iter().any(|held| held.item.1 == item.1);
         for cause in causes.iter().flatten() {

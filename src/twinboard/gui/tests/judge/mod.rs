@@ -401,9 +401,12 @@ fn the_lab_tells_the_truth_about_primary_and_backup() {
 fn the_lab_tells_the_truth_about_a_pair_that_computes() {
     let lab = Lab::builtin("primary-backup");
     // In these, a client or a machine comes or leaves while messages wait for the backlog.
-    let hard_seeds = [9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265, 450, 636]
-        .into_iter()
-        .filter(|_| seeds().count() > 1);
+    let hard_seeds = [
+        9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265, 289, 339, 429, 432, 450,
+        457, 537, 541, 553, 558, 574, 604, 636, 664, 687, 723, 838, 901, 999,
+    ]
+    .into_iter()
+    .filter(|_| seeds().count() > 1);
     let schedules = seeds().chain(hard_seeds).map(|seed| (&lab, generator::schedule(&lab, seed)));
     judge_schedules("a pair that computes", schedules.collect());
 }

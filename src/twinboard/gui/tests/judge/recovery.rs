@@ -8,13 +8,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinboard_configuration::system::{HostName, System};
+use twinboard_configuration::system::HostName;
 use twinboard_execution::world::sim::World;
 use twinboard_messaging::broker::Broker;
 use twinboard_messaging::broker::acl::Action as Access;
 use twinboard_messaging::broker::status::{BridgeState, SessionStatus};
 use twinboard_messaging::mqtt::{ClientId, Direction, Filter, Message, QoS, Topic};
-use twinboard_messaging::program::limits::MAX_IN_FLIGHT;
 
 use super::Run;
 use super::claims::{Falsehood, ensure};
@@ -142,17 +141,9 @@ fn check_session(
     Ok(())
 }
 
-/// How long a broker that computes may need for a message: for the ten in its backlog, and for the
-/// counter's window behind them. Zero for other brokers.
-pub(super) fn backlog_time(system: &System) -> Duration {
-    let brokers = system.brokers();
-    let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
-    work.unwrap_or_default().1 * u32::from(10 + MAX_IN_FLIGHT)
-}
-
 /// No message stays in the queue of a connected client. A counter that goes on always has some new ones there.
 fn check_queues(run: &Run) -> Result<(), Falsehood> {
-    let on_its_way = LOOK_EVERY + backlog_time(run.world.system());
+    let on_its_way = LOOK_EVERY + run.truth.backlog_time();
     let is_new = |payload: &Bytes| run.truth.last_read(payload) + on_its_way > run.world.now();
     let stuck = run.truth.held.iter().find(|held| !held.is_offline && !is_new(&held.item.1));
     ensure(stuck.is_none(), "a queue does not empty", stuck)

@@ -19,14 +19,15 @@ use twinboard_execution::world::sim::World;
 use twinboard_execution::world::sim::witness::{Handed, Sighting};
 use twinboard_messaging::broker::BridgeSettings;
 use twinboard_messaging::broker::durable::{Stage, StoredState};
+use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::broker::status::SessionStatus;
 use twinboard_messaging::cable::{CableCommand, FaultKind};
 use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::mqtt::{ClientId, Direction, Message, Packet, PacketId, Topic};
+use twinboard_messaging::program::limits::MAX_IN_FLIGHT;
 
 use super::clients::{Clients, is_watcher};
 use super::promises::{SessionName, broker_name};
-use super::recovery::backlog_time;
 
 /// A message is known by its payload, because bridges and aliases change its topic.
 type Content = Bytes;
@@ -86,8 +87,10 @@ pub(super) struct Truth {
     pub read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
     /// The sessions of each broker that computes, each time that it has accepted a message.
     accepted: BTreeMap<HostName, Vec<SessionsAt>>,
-    /// What was in a broker's backlog when a client connected or subscribed there.
-    in_backlog: BTreeSet<Item>,
+    /// What was left of a broker's restored backlog when a client connected or subscribed there.
+    in_backlog: BTreeSet<(ClientId, PayloadDigest)>,
+    /// The most messages that such a backlog has had.
+    most_restored: usize,
     /// How often clients have published each content, in all starts of the lab.
     published: BTreeMap<Content, usize>,
     wills: BTreeSet<Content>,
@@ -336,17 +339,15 @@ impl Truth {
                     self.accepted.entry(broker).or_default().push((at, sessions));
                 }
             }
-            Sighting::Answered { at, broker, connection, sessions } => {
+            Sighting::Answered { at, broker, connection, sessions, restored } => {
                 let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
                 let is_subscribed = sessions
                     .iter()
                     .any(|session| session.client == client && !session.subscriptions.is_empty());
                 self.clients.note_broker(&client, &broker_name(&self.system, &broker));
+                self.most_restored = self.most_restored.max(restored.len());
+                self.in_backlog.extend(restored.into_iter().map(|it| (client.clone(), it)));
                 self.clients.note_session(client, at, is_subscribed);
-            }
-            Sighting::Backlog { connection, payloads } => {
-                let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
-                self.in_backlog.extend(payloads.into_iter().map(|it| (client.clone(), it)));
             }
             Sighting::SessionEnded { at, client, queued } => {
                 self.clients.note_ended_session(client, at, queued);
@@ -566,12 +567,22 @@ impl Truth {
 
     /// Whether a broker of the system has `work_ms`.
     pub(super) fn computes(&self) -> bool {
-        !backlog_time(&self.system).is_zero()
+        !self.backlog_time().is_zero()
+    }
+
+    /// How long a broker that computes may need for a message: for those that it has restored, for
+    /// ten new ones, and for the counter's window behind them. Zero for other brokers.
+    pub(super) fn backlog_time(&self) -> Duration {
+        let brokers = self.system.brokers();
+        let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
+        let count = self.most_restored + 10 + usize::from(MAX_IN_FLIGHT);
+        work.unwrap_or_default().1 * u32::try_from(count).expect("a small number")
     }
 
     /// Whether a new clean session may have got from the backlog what its client's last one had lost.
-    pub(super) fn may_be_from_backlog(&self, item: &Item) -> bool {
-        self.in_backlog.contains(item) && self.may_end.contains(&item.0)
+    pub(super) fn may_be_from_backlog(&self, (client, content): &Item) -> bool {
+        self.in_backlog.contains(&(client.clone(), PayloadDigest::of(content)))
+            && self.may_end.contains(client)
     }
 
     /// The sessions of a broker that computes, at each time at which it may have accepted a message
@@ -581,7 +592,7 @@ impl Truth {
         broker: &HostName,
         came_at: Duration,
     ) -> impl Iterator<Item = &Vec<SessionStatus>> {
-        let wait = came_at..=came_at + backlog_time(&self.system);
+        let wait = came_at..=came_at + self.backlog_time();
         let accepted = self.accepted.get(broker).into_iter().flatten();
         accepted.filter(move |(at, _)| wait.contains(at)).map(|(_, sessions)| sessions)
     }
