@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from public_api import ROOT, Api, Entry
-from rustdoc_json import artifacts
+from rustdoc_json import Json, artifacts
 
 HELPERS = "fn any<T>() -> T { loop {} } fn send(_: impl Send) {}"
 
@@ -37,13 +37,17 @@ def call(api: Api, key: str) -> str:
     return f"{path}({', '.join(arguments)})"
 
 
-def refused(expressions: list[str], library: Path) -> set[str]:
+def refused(expressions: list[str], built: list[Json]) -> set[str]:
     """Finds the expressions that a caller of the library cannot compile."""
+    [library] = [one["filenames"][0] for one in built if one["target"]["name"] == ROOT]
+    # Cargo gives each crate a folder of its own.
+    folders = {Path(file).parent for one in built for file in one["filenames"]}
     lines = [f"fn f{index}() {{ {one}; }}" for index, one in enumerate(expressions)]
     with tempfile.TemporaryDirectory() as folder:
         command = ["rustc", "-", "--edition=2024", "--crate-type=lib", "-Awarnings"]
         command += ["--emit=metadata", "--error-format=json", f"--out-dir={folder}"]
-        command += [f"--extern={ROOT}={library}", f"-Ldependency={library.parent}"]
+        command += [f"--extern={ROOT}={library}"]
+        command += [f"-Ldependency={one}" for one in sorted(folders)]
         source = "\n".join([*lines, f"extern crate {ROOT}; {HELPERS}"])
         result = subprocess.run(
             command, input=source, capture_output=True, text=True, check=False
@@ -63,25 +67,21 @@ def main() -> None:
     # The collector would search millions of parsed objects again and again.
     gc.disable()
     release, folder = map(Path, sys.argv[1:])
-    [library] = [
-        Path(artifact["filenames"][0])
-        for artifact in artifacts(folder / "check.jsonl")
-        if artifact["target"]["name"] == ROOT
-    ]
+    built = artifacts(folder / "check.jsonl")
     api = Api(release / "default")
     calls = {
         key: call(api, key)
         for key, entry in api.entries.items()
         if not entry.is_hidden and returns_future(entry)
     }
-    impossible = refused(list(calls.values()), library)
+    impossible = refused(list(calls.values()), built)
     sends = {}
     for key, expression in calls.items():
         if expression in impossible:
             print(f"NOT CHECKED: whether the future of {key} is Send", file=sys.stderr)
         else:
             sends[key] = f"send({expression})"
-    not_send = refused(list(sends.values()), library)
+    not_send = refused(list(sends.values()), built)
     print(json.dumps({key: send not in not_send for key, send in sends.items()}))
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 Json = Any
 
 

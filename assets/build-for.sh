@@ -11,5 +11,5 @@ if [ ! -d /usr/lib/rustlib/src/rust/library ] || ! command -v wasm-ld >/dev/null
     echo "Rust cannot build for this platform yet. Run: rustup target add $platform" >&2
     exit 1
 fi
-export PATH=/usr/bin:$PATH RUSTC_BOOTSTRAP=1 CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER=wasm-ld
-exec cargo build -Z build-std=std,panic_abort --locked --target "$platform" "$@"
+export PATH=/usr/bin:$PATH CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER=wasm-ld
+exec "$(dirname "$0")/older-rust.sh" build -Z build-std=std,panic_abort --locked --target "$platform" "$@"

@@ -20,7 +20,7 @@ defaults:
     shell: bash
 
 env:
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
   CARGO_INCREMENTAL: "0"
 
 jobs:
@@ -48,7 +48,7 @@ jobs:
     # The tests with mosquitto, a browser and a Wayland compositor need Debian's packages.
     runs-on: ubuntu-24.04
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # Some tests make user namespaces and mount small disks in them.
       options: --privileged
     timeout-minutes: 120
@@ -89,9 +89,9 @@ jobs:
         include:
           # A program runs only with a C library that is at least as new as the one it was built with.
           - os: ubuntu-24.04
-            image: rust:1.95-bookworm
+            image: rust:1.100-bookworm
           - os: ubuntu-24.04-arm
-            image: rust:1.95-bookworm
+            image: rust:1.100-bookworm
     runs-on: ${{ matrix.os }}
     container: ${{ matrix.image }}
     timeout-minutes: 90

@@ -1,5 +1,6 @@
 //! A balancer in front of two brokers, in the live and in the simulated world.
 
+use std::assert_matches;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
@@ -169,7 +170,7 @@ fn packet_that_is_dropped_before_the_balancer_is_sent_again_after_a_reconnect() 
     let drop = Fault::both(Drop(PacketSelector::next_of(PacketKind::PUBLISH)));
     world.execute(Command::Cable { cable: cable.clone(), command: CableCommand::Set(drop) });
     let packets = publish(&mut world);
-    assert!(matches!(&packets[..], [event] if !event.outcome.arrived()), "{packets:?}");
+    assert_matches!(&packets[..], [event] if !event.outcome.arrived());
     assert_eq!(world.ledger().stalled().map(|(_, name)| name).collect::<Vec<_>>(), [&cable]);
     world.execute(Command::Reconnect);
     assert_eq!(publish(&mut world).len(), 4, "both numbers arrive at both ends");

@@ -1,6 +1,7 @@
 //! `twinboard broker` as a daemon: signals, its log, the system clock and a full disk.
 #![cfg(unix)]
 
+use std::assert_matches;
 use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -117,7 +118,7 @@ fn sighup_reloads_the_conf_and_only_sigterm_ends_the_broker() {
     daemon.wait_for_log("SIGUSR2 dumps nothing");
     client.publish("t", "x", QoS::AtLeastOnce, false).expect("the broker runs");
     let answer = client.receive().expect("the broker runs");
-    assert!(matches!(answer, ClientEvent::Acknowledged(publish) if publish.payload == "x"));
+    assert_matches!(answer, ClientEvent::Acknowledged(publish) if publish.payload == "x");
     daemon.signal("-TERM");
     assert!(daemon.child.wait().expect("the broker ends").success());
 }
@@ -214,7 +215,7 @@ fn the_check_of_a_password_does_not_delay_other_clients() {
     for _ in 0..200 {
         other.publish("t", "x", QoS::AtLeastOnce, false).expect("the broker runs");
         let answer = other.receive().expect("the broker runs");
-        assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
+        assert_matches!(answer, ClientEvent::Acknowledged(_));
     }
     assert!(!slow.is_finished(), "the check still runs");
     drop(daemon);
@@ -272,7 +273,7 @@ fn a_clock_set_back_does_not_extend_message_expiry() {
                     .publish_message(&Message { properties, ..message })
                     .expect("the broker runs");
                 let answer = client.receive().expect("the broker runs");
-                assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
+                assert_matches!(answer, ClientEvent::Acknowledged(_));
             }
         }
         let expected: &[&str] = if set_back { &["stays"] } else { &["minutes", "stays"] };

@@ -1,6 +1,7 @@
 //! The built-in dual-board system in real time, over TCP: its script with `twinboard run`, and a
 //! live world whose parts are stopped, killed, disconnected and started again.
 
+use std::assert_matches;
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
@@ -311,7 +312,7 @@ fn only_a_cut_that_is_not_silent_disconnects_both_ends() {
     world.set(CARD1, 1, false);
     let view = bridge(world.snapshot());
     assert_eq!((view.cable, view.connected_at_remote), (CableState::Silent, Some(true)));
-    assert!(matches!(view.state, BridgeState::Connected { .. }), "{:?}", view.state);
+    assert_matches!(view.state, BridgeState::Connected { .. }, "{:?}", view.state);
     // The bridge is killed: the remote broker still has its connection.
     world.execute_ok(on_bridge(Action::Kill));
     world.wait_until("the bridge is disconnected", disconnected);

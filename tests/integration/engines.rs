@@ -3,6 +3,7 @@
 
 #![cfg(target_os = "linux")]
 
+use std::assert_matches;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command as SystemCommand;
@@ -327,7 +328,7 @@ fn an_external_broker_is_used_and_never_stopped() {
     outside.connect(remote.address()).expect("a broker");
     outside.publish("sensors/all", "other", QoS::AtLeastOnce, true).expect("a broker");
     let answer = outside.receive().expect("an answer");
-    assert!(matches!(answer, ClientEvent::Acknowledged(_)), "{answer:?}");
+    assert_matches!(answer, ClientEvent::Acknowledged(_));
     world.execute_ok(Command::Judge);
     let (expected, notes) =
         (", but `board1` retains sensors/all = other", &world.snapshot().verdict.notes);
@@ -356,7 +357,7 @@ fn a_killed_twinboard_leaves_no_mosquitto_running() {
     let store = data.path().join("dual-board/state/board2/broker.db");
     wait_until("board 2, which starts after board 1", &|| store.exists());
     let id = process_id(data.path(), "board1", "mosquitto");
-    assert!(matches!(process_state(id), Some('S' | 'R' | 'D')), "mosquitto does not run");
+    assert_matches!(process_state(id), Some('S' | 'R' | 'D'), "mosquitto does not run");
     lab.kill().and_then(|()| lab.wait()).expect("twinboard can be killed");
     wait_until("the end of mosquitto", &|| matches!(process_state(id), None | Some('Z' | 'X')));
 }

@@ -1,5 +1,6 @@
 //! Three brokers that share all messages, and the scenario with them.
 
+use std::assert_matches;
 use std::time::{Duration, Instant};
 
 use crate::common::client::{Client, ClientEvent};
@@ -121,7 +122,7 @@ fn every_message_reaches_every_client_once_through_kills() {
     }
     for reader in &mut readers {
         let more = reader.poll(Duration::from_millis(300)).expect("a connection");
-        assert!(matches!(more, ClientEvent::Nothing), "{more:?}");
+        assert_matches!(more, ClientEvent::Nothing);
         assert_eq!(reader.ping().expect("a connection"), [], "a busy broker had more to send");
     }
 }

@@ -112,7 +112,7 @@ impl Boards {
             own.map(|sensor| sensor.place).collect::<Vec<_>>()
         };
         // A click that no broker has acknowledged may be lost with its program.
-        for sensor in self.sim.program_state(client).map(unsent).unwrap_or_default() {
+        for sensor in self.sim.program_state(client).map_or_default(unsent) {
             self.allowed[sensor] = vec![true, false];
         }
         self.sim.kill_program(client);

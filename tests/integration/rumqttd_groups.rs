@@ -1,6 +1,7 @@
 //! Shared subscriptions and UNSUBSCRIBE on rumqttd. The clients count for themselves: with the
 //! journal they get what MQTT promises, and without it the verdict names what they have not got.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -155,7 +156,7 @@ fn the_journal_answers_each_unsubscribe_once_and_ends_only_its_filters() {
         for (filter, topic) in [("other", "a/0"), ("a/#", "a/0"), ("c/#", "c/0")] {
             client.subscribe(filter, QoS::AtMostOnce).expect("it subscribes");
             let arrived = client.receive().expect("a message");
-            assert!(matches!(arrived, ClientEvent::Arrived(it) if it.topic.as_str() == topic));
+            assert_matches!(arrived, ClientEvent::Arrived(it) if it.topic.as_str() == topic);
         }
         assert_eq!(count(&mut writer, [&mut client]), [[""; 0]]);
         assert_healthy(world);

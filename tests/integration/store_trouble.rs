@@ -1,6 +1,7 @@
 //! A store that cannot be written, in a live world: the test locks the database of a board.
 //! Meanwhile the broker acknowledges nothing and reports the error; afterwards it continues.
 
+use std::assert_matches;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -92,7 +93,7 @@ fn nothing_is_acknowledged_while_the_store_cannot_be_written() {
     let answers = acknowledged(&mut publisher, 1, Duration::from_millis(300));
     assert!(answers.is_empty(), "{answers:?}");
     let event = subscriber.poll(Duration::from_millis(1)).expect("the client is connected");
-    assert!(matches!(event, ClientEvent::Nothing), "{event:?}");
+    assert_matches!(event, ClientEvent::Nothing);
     drop(lock);
     let expected: Vec<_> = (0..MESSAGES).map(|number| number.to_string()).collect();
     assert_eq!(acknowledged(&mut publisher, MESSAGES, TIMEOUT), expected);

@@ -1,5 +1,6 @@
 //! Listeners with `protocol text`: at a daemon, at a board of the lab, and at a standby.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -89,7 +90,7 @@ fn text_clients_and_mqtt_clients_get_each_others_messages() {
     assert_eq!(talk(port, "PUBLISH | a/text | 1|2 \r\n"), "ACK\n");
     assert_eq!(text.line(), "1|2\n");
     let arrived = mqtt.receive().expect("a message");
-    assert!(matches!(arrived, ClientEvent::Arrived(publish) if publish.payload == "1|2"));
+    assert_matches!(arrived, ClientEvent::Arrived(publish) if publish.payload == "1|2");
 
     mqtt.publish("a/mqtt", "one\r\nACK", QoS::ExactlyOnce, true).expect("it runs");
     mqtt.finish().expect("it runs");
@@ -257,7 +258,7 @@ fn an_acknowledged_line_survives_a_failover() {
     assert_eq!(subscriber.line(), "2\n");
     away.connect(standby.address()).expect("the standby has taken over");
     let arrived = away.receive().expect("a message");
-    assert!(matches!(arrived, ClientEvent::Arrived(publish) if publish.payload == "1"));
+    assert_matches!(arrived, ClientEvent::Arrived(publish) if publish.payload == "1");
     standby.end(true);
 }
 

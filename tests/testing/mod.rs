@@ -21,9 +21,10 @@ pub(crate) fn seeds(variable: &str, count: u32) -> std::ops::Range<u64> {
     first.parse().expect("a number")..end.parse().expect("a number")
 }
 
-/// The program that starts the brokers. `cargo test --tests` builds it beside this test's folder.
+/// The program that starts the brokers. `cargo test --tests` builds it.
 pub(crate) fn built_program() -> PathBuf {
     let test = std::env::current_exe().expect("the test's own file");
-    let folder = test.ancestors().nth(2).expect("cargo's folder");
+    // The test is `debug/build/CRATE/HASH/out/TEST`, and the program is in `debug`.
+    let folder = test.ancestors().nth(5).expect("cargo's folder");
     folder.join("twinboard").with_extension(std::env::consts::EXE_EXTENSION)
 }

@@ -165,7 +165,7 @@ mod tests {
         for text in folder.files.values_mut() {
             *text = text.replacen(old, new, 1);
         }
-        folder.open("host").err().map(|error| error.to_string()).unwrap_or_default()
+        folder.open("host").err().map_or_default(|error| error.to_string())
     }
 
     #[test]

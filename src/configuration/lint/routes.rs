@@ -116,8 +116,7 @@ pub fn routes(partial: &PartialScenario, extra: Option<&Topic>) -> Vec<Route> {
             name.clone_from(title);
         }
     }
-    let mut all =
-        extra.map(|topic| at_each_broker(&system, &mut walker, topic)).unwrap_or_default();
+    let mut all = extra.map_or_default(|topic| at_each_broker(&system, &mut walker, topic));
     for walk in walker.of_programs() {
         let route = route(&system, &walker, &walk);
         // Several programs may publish the same topic.

@@ -418,6 +418,7 @@ pub fn all_listen_addresses(listener: &Listener) -> Result<Vec<SocketAddr>, Stri
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::collections::BTreeMap;
 
     use twinboard_messaging::broker::transport::Protocol;
@@ -483,7 +484,7 @@ mod tests {
         assert!(inside.hosts[1].broker().is_none());
         assert_eq!(target(&inside), Target::Node(NodeName::new("one")));
         let outside = system_at("localhost:1999");
-        assert!(matches!(target(&outside), Target::Outside(address) if address.port == 1999));
+        assert_matches!(target(&outside), Target::Outside(address) if address.port == 1999);
         let why = system("rate = 1").expect_err("it has nowhere to connect");
         assert!(
             why.contains("this board has no config file") && why.contains("`address`"),

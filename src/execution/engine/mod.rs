@@ -93,7 +93,7 @@ fn find_program(name: &str, extra_folders: &[&str]) -> Option<PathBuf> {
 fn output_of(program: Result<PathBuf, EngineError>, argument: &str) -> String {
     let run = |program| Command::new(program).arg(argument).stdin(Stdio::null()).output().ok();
     let output = program.ok().and_then(run);
-    output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
+    output.map_or_default(|output| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 fn io_error(action: impl Into<String>) -> impl FnOnce(std::io::Error) -> EngineError {

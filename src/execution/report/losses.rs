@@ -98,7 +98,7 @@ pub fn text(losses: &Losses<'_>, shown: &[&Row], advice: impl Fn(&Row) -> Vec<Ad
 /// The first cell of a group's row: what fails, and how. `names` are its brokers or bridges.
 fn title(group: &[&Row], names: impl Iterator<Item = String>) -> String {
     let Row { failure, rules, .. } = group[0];
-    let rules = rules.as_ref().map(|rules| format!(" (rules: {rules})")).unwrap_or_default();
+    let rules = rules.as_ref().map_or_default(|rules| format!(" (rules: {rules})"));
     let noun = failure.noun();
     let subject = if group.len() > MAX_NAMES {
         let first_names = names.take(MAX_NAMES).collect::<Vec<_>>().join(", ");

@@ -219,7 +219,7 @@ impl Tree<'_> {
             Receiver::Bridge { cable, to, .. } => {
                 (to.to_string(), format!(" over the bridge `{cable}`"))
             }
-            other => (other.session().map(ToString::to_string).unwrap_or_default(), String::new()),
+            other => (other.session().map_or_default(ToString::to_string), String::new()),
         };
         let mut words = format!("to {to} ({}{}){bridge}", hop.qos, changed_flags(message, hop));
         if let Some(rule) = &hop.rule {

@@ -28,7 +28,7 @@ pub fn text<'a>(
         && broker.conf.files().all(|file| file == broker.conf.file)
         && broker.conf.known_reach().iter().all(|port| port.from_machine || port.from_containers)
     {
-        return sentence(broker).map(|line| visible(line) + "\n").unwrap_or_default();
+        return sentence(broker).map_or_default(|line| visible(line) + "\n");
     }
     let row = |name: &str, cells: [String; 6]| {
         [name.to_owned()].into_iter().chain(cells).map(visible).collect::<Vec<_>>()

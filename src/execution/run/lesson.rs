@@ -172,8 +172,8 @@ pub fn check_edit(original: &Folder, solution: &Solution, edited: &Folder) -> Re
         Err(error) => error.mistakes.into_iter().next(),
     };
     let Some(Mistake { file, line, message, help, .. }) = mistake else { return Ok(()) };
-    let line = line.map(|line| format!(", line {line}")).unwrap_or_default();
-    let fix = help.map(|help| format!("\nFix: {}", brief(&help))).unwrap_or_default();
+    let line = line.map_or_default(|line| format!(", line {line}"));
+    let fix = help.map_or_default(|help| format!("\nFix: {}", brief(&help)));
     Err(format!("{file}{line}: {}.{fix}", brief(&message)))
 }
 

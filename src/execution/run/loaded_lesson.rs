@@ -192,7 +192,7 @@ fn remove_steps(task: &mut Task, key: &str) -> Result<(), String> {
 /// Plays these tasks in a new system, and returns the story of the last one.
 pub async fn play(folder: &Folder, tasks: &[&Task]) -> Result<Story, String> {
     let acts: Vec<_> = tasks.iter().map(|task| (&*task.steps, &*task.expectations)).collect();
-    let focus = tasks.last().copied().map(focus).unwrap_or_default();
+    let focus = tasks.last().copied().map_or_default(focus);
     Story::play(system(folder)?, &acts, &focus).await
 }
 

@@ -35,7 +35,7 @@ impl BridgeFacts {
                 let remote = match (&bridge.remote, settings.addresses.first()) {
                     (Some(remote), _) => Endpoint::Board(HostName::new(remote.as_str())),
                     (None, address) => {
-                        Endpoint::Outside(address.map(ToString::to_string).unwrap_or_default())
+                        Endpoint::Outside(address.map_or_default(ToString::to_string))
                     }
                 };
                 Self::new(settings, Endpoint::Board(host.name.clone()), remote)

@@ -234,7 +234,7 @@ mod tests {
     }
 
     fn worker(copies: Option<&str>) -> Box<dyn Program> {
-        let copies_line = copies.map(|topic| format!("copies = '{topic}'")).unwrap_or_default();
+        let copies_line = copies.map_or_default(|topic| format!("copies = '{topic}'"));
         let keys = format!("topic = 'jobs'\nto = 'done'\nwork_ms = [50, 150]\n{copies_line}");
         let setup = Setup::parse(&RELAY, "relay", &keys).expect("a relay");
         let mut worker = setup.start(7, copies.map(|_| topic("bridge")));

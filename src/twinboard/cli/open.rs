@@ -280,7 +280,7 @@ pub(crate) fn scenarios(root: Option<&DataRoot>) -> gui::Scenarios {
         recent.extend(recent::folders(&root.path));
     }
     let read = |path: &str| folder(path, &Choices::default()).map_err(|error| format!("{error:#}"));
-    let lessons_done = Data::root(None).map(|root| recent::lessons(&root)).unwrap_or_default();
+    let lessons_done = Data::root(None).map_or_default(|root| recent::lessons(&root));
     let finish_lesson = |name: &str| match Data::root(None) {
         Ok(root) => recent::finish_lesson(&root, name),
         Err(error) => tracing::warn!(%error, "the progress is not remembered"),

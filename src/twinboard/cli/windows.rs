@@ -291,7 +291,7 @@ fn open_next(
 /// The environment variables for what the user has chosen. They replace those of an earlier choice.
 fn next_variables(next: &gui::Next) -> [(OsString, OsString); 3] {
     let theme = format!("{:?}", next.choice.theme);
-    let part = next.part_of_plan.map(|part| format!("{part:?}")).unwrap_or_default();
+    let part = next.part_of_plan.map_or_default(|part| format!("{part:?}"));
     [(ERROR_WINDOW, "1".to_owned()), (gui::THEME, theme), (PART_OF_PLAN, part)]
         .map(|(name, value)| (name.into(), value.into()))
 }
@@ -465,7 +465,7 @@ fn show_simulated(
     worker.end();
     match shown? {
         Some(next) => {
-            let engines = keeper.map(|keeper| keeper.engines_for(&next.choice)).unwrap_or_default();
+            let engines = keeper.map_or_default(|keeper| keeper.engines_for(&next.choice));
             open_next(&next, &engines, variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),

@@ -135,7 +135,7 @@ impl Folder {
         let file = self.find_bridge(bridge)?.file;
         let (config, _) = Config::read(&file, &self.files[&file], HOST);
         let settings = config.settings.bridges.into_iter().find(|settings| settings.name == bridge);
-        Ok(settings.map(|settings| settings.rules.into()).unwrap_or_default())
+        Ok(settings.map_or_default(|settings| settings.rules.into()))
     }
 
     /// Gives a bridge clean sessions at both brokers, or persistent ones.

@@ -30,7 +30,7 @@ impl Folder {
     pub fn sensor_keys(&self, program: &str, key: &str) -> Vec<String> {
         let mut document = self.document().unwrap_or_default();
         own_sensors(&mut document, program)
-            .map(|sensor| sensor.get(key).map(plain).unwrap_or_default())
+            .map(|sensor| sensor.get(key).map_or_default(plain))
             .collect()
     }
 
@@ -152,7 +152,7 @@ fn sensor_text(sensor: &InlineTable) -> SensorText {
         Some(values.iter().map(plain).collect::<Vec<_>>().join(between))
     };
     let values = list("values", ", ").or_else(|| list("range", " to ")).unwrap_or_default();
-    SensorText { name: sensor.get("name").map(plain).unwrap_or_default(), values }
+    SensorText { name: sensor.get("name").map_or_default(plain), values }
 }
 
 /// Writes the name and the values that the user has typed into a sensor's table, where they differ.

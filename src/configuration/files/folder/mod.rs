@@ -146,8 +146,7 @@ impl Folder {
     /// Sets the folder on the disk in which further files, such as included ones, are looked up.
     #[doc(hidden)]
     pub fn set_path(&mut self, path: Option<PathBuf>) {
-        self.prefix =
-            path.as_ref().map(|path| with_slashes(path.join(""))).unwrap_or_default().into();
+        self.prefix = path.as_ref().map_or_default(|path| with_slashes(path.join(""))).into();
         self.path = path;
     }
 

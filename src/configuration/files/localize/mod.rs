@@ -293,7 +293,7 @@ fn description(
     }
     for broker in &project.brokers {
         if let Some((mistake, doubt)) = broker.start_problem() {
-            let unless = doubt.map(|doubt| format!(", unless {doubt}")).unwrap_or_default();
+            let unless = doubt.map_or_default(|doubt| format!(", unless {doubt}"));
             lines.push(format!(
                 "The real broker `{}` would not start{unless}: {}.",
                 broker.name,

@@ -96,7 +96,7 @@ impl Folder {
     /// # Errors
     /// When a file cannot be written.
     pub fn keep(&self, path: &Path) -> Result<(), String> {
-        let old = Self::read(path).map(|old| contents(old.all_files())).unwrap_or_default();
+        let old = Self::read(path).map_or_default(|old| contents(old.all_files()));
         let is_new = !path.exists();
         let written =
             Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write();

@@ -238,7 +238,7 @@ impl Fix {
             brings_serious_finding: self.is_only_advice && !only_duplicates,
             stopped_pairs,
             brings_finding: self.is_only_advice,
-            worst_level: self.costs.worst().map(Cost::level).unwrap_or_default(),
+            worst_level: self.costs.worst().map_or_default(Cost::level),
         }
     }
 }

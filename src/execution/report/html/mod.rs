@@ -131,7 +131,7 @@ impl Page {
             Some((counts.forgot, "sessions forgotten", "bad")),
             Some((counts.looped, "in a loop", "bad")),
         ];
-        let warnings = account.map(Account::warnings).unwrap_or_default();
+        let warnings = account.map_or_default(Account::warnings);
         let headlines =
             account.map(|it| Outcome::ALL.map(|outcome| (outcome, it.headline(outcome))));
         let if_any = match &headlines {
@@ -170,7 +170,7 @@ impl Page {
         self.section("What the subscribers got");
         let lines = super::account::lines(account);
         if lines.is_empty() {
-            let rest = account.uncounted_text().map(|it| format!("; {it}")).unwrap_or_default();
+            let rest = account.uncounted_text().map_or_default(|it| format!("; {it}"));
             self.text += &format!("<p>Each subscriber got each of its messages once{rest}.</p>\n");
             return;
         }

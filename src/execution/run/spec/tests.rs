@@ -1,6 +1,7 @@
 //! Checks that a [`RunSpec`] is the same after it was saved as a file or a link and read again, and
 //! that damaged or outdated ones get a clear message.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -78,7 +79,7 @@ fn only_changed_scenarios_are_saved_with_their_files() {
     assert_eq!(unchanged.scenario, Source::Builtin("dual-board".to_owned()), "the same files");
     files.insert("scenario.toml".to_owned(), format!("{}\n# 'it''s'\n'''", dual.scenario()));
     let other = RunSpec::new(Folder::of("mine", files.clone()), 1);
-    assert!(matches!(other.scenario, Source::Files(_)));
+    assert_matches!(other.scenario, Source::Files(_));
     files.insert("scenario.toml".to_owned(), format!("{}\n# mine", dual.scenario()));
     check_round_trip(&RunSpec::new(Folder::of("mine", files), 1));
 }

@@ -62,7 +62,7 @@ pub(super) fn fix(problem: &Problem, circumstances: &Circumstances<'_>) -> Optio
         }
         _ => "",
     });
-    let how = how.map(|words| format!(" ({words})")).unwrap_or_default();
+    let how = how.map_or_default(|words| format!(" ({words})"));
     Some(format!("{what}{how}{option}"))
 }
 

@@ -124,7 +124,7 @@ pub(super) fn can_be_reached(filter: &Filter) -> bool {
 
 /// The command topics in a discovery message for Home Assistant.
 pub(super) fn declared_commands(payload: &[u8]) -> Vec<Topic> {
-    serde_json::from_slice(payload).map(|message| commands_in(&message, "")).unwrap_or_default()
+    serde_json::from_slice(payload).map_or_default(|message| commands_in(&message, ""))
 }
 
 /// A topic may abbreviate its beginning or its end as `~`, which stands for `base`.

@@ -98,8 +98,7 @@ impl Tester {
     #[cfg(feature = "live")]
     pub fn interrupt(&mut self) {
         let Some(trial) = self.trial else { return };
-        let wait =
-            self.wait.map(|(goal, _)| format!(", while waiting until {goal}")).unwrap_or_default();
+        let wait = self.wait.map_or_default(|(goal, _)| format!(", while waiting until {goal}"));
         let text = format!("interrupted{wait}");
         self.results.outcomes.push(super::Outcome::new(trial, super::Grade::Undecided, &text));
     }

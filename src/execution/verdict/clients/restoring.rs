@@ -304,7 +304,7 @@ impl Reads {
         client: &Client,
         published: &Sighting<'_>,
     ) -> impl Iterator<Item = &Arc<Read>> {
-        let last_change = published.retained.map(|old| old.unchanged_since).unwrap_or_default();
+        let last_change = published.retained.map_or_default(|old| old.unchanged_since);
         let since = published.at.saturating_sub(HANDOVER_TIME).max(last_change);
         let reads = self.at_broker_of(client).filter(|read| read.program.is_none());
         reads.filter(move |read| read.message.at >= since)

@@ -81,8 +81,7 @@ fn words_of_state(
     system: &System,
 ) -> Words {
     let visit = journey.visit_of(hop);
-    let broker =
-        journey.sender_of(hop).map(|sender| names::broker(system, sender)).unwrap_or_default();
+    let broker = journey.sender_of(hop).map_or_default(|sender| names::broker(system, sender));
     let topic = visit.map_or(&hop.topic, |visit| &visit.topic);
     match state {
         HopState::Delivered => Words::new(format!("delivered to {to}"), ""),
@@ -223,7 +222,7 @@ fn client(system: &System, id: &ClientId) -> String {
 }
 
 fn loss_words(hop: &Hop, visit: Option<&Visit>, loss: Loss, to: &str, system: &System) -> Words {
-    let broker = visit.map(|visit| names::broker(system, &visit.broker)).unwrap_or_default();
+    let broker = visit.map_or_default(|visit| names::broker(system, &visit.broker));
     match loss {
         Loss::OnCable => Words::new(
             format!(

@@ -266,7 +266,7 @@ fn new_violation(
 ) -> ProtocolViolation {
     let by_broker = event.direction == Direction::In;
     let clause = rule.clause(event.level, by_broker);
-    let clause = clause.map(|clause| format!(" [{clause}]")).unwrap_or_default();
+    let clause = clause.map_or_default(|clause| format!(" [{clause}]"));
     let from = event.sender();
     let to = event.receiver();
     let description =

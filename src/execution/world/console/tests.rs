@@ -4,6 +4,8 @@
 //! Most tests run the dual board in a [`SimLab`]. Its brokers have the ports 1883 and 1884, and its
 //! bridge forwards `sensors/card1` from the first to the second.
 
+use std::assert_matches;
+
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, CableName, Command, NodeName, System};
 use twinboard_messaging::mqtt::{Direction, Message, QoS, Topic};
@@ -65,10 +67,10 @@ fn a_subscriber_gets_what_a_publisher_sends() {
     run(&mut lab, "mosquitto_pub -t lamp/1 -m on");
     run(&mut lab, "mosquitto_pub -p 1884 -t lamp/2 -m on -q 1 -r");
     assert_eq!(hop_state(&mut lab, 2, "mosquitto_sub 1"), Some(HopState::Delivered));
-    assert!(matches!(
+    assert_matches!(
         hop_state(&mut lab, 2, BRIDGE),
         Some(HopState::NoRule { direction: Direction::In, .. })
-    ));
+    );
     assert!(journey(&mut lab, 3).stops().any(|hop| hop.state == HopState::NoSubscriber));
     assert_eq!(output_of_line(&mut lab, 1), "lamp/1 on");
     assert!(is_running(&mut lab, "mosquitto_sub 1") && !is_running(&mut lab, "mosquitto_pub 3"));

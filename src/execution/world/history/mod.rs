@@ -431,6 +431,8 @@ fn is_problem(event: &BrokerEvent) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use twinboard_configuration::system::{Action, CableName};
     use twinboard_messaging::cable::Direction;
 
@@ -498,9 +500,7 @@ mod tests {
         assert_eq!((lane.len(), history.commands().len()), (MAX_CHANGES, 2 * MAX_CHANGES));
         let last = lane.back().expect("a change");
         assert_eq!(last.at, Duration::from_secs(3 * 86_400 - 10));
-        assert!(
-            matches!(&last.what, ChangeKind::Value(_, Some(text)) if text.chars().count() <= MAX_CHARS + 1)
-        );
+        assert_matches!(&last.what, ChangeKind::Value(_, Some(text)) if text.chars().count() <= MAX_CHARS + 1);
         assert_eq!(copy.sensor(&program, &sensor).len(), 10);
     }
 }

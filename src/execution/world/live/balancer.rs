@@ -90,7 +90,7 @@ impl BalancerNode {
 
     /// Whether each broker gets new clients.
     pub(crate) fn are_well(&self) -> Vec<bool> {
-        self.running.as_ref().map(net::Balancer::are_well).unwrap_or_default()
+        self.running.as_ref().map_or_default(net::Balancer::are_well)
     }
 
     /// Where cables connect to it now.

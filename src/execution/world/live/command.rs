@@ -234,7 +234,7 @@ impl CommandNode {
             Some(code) => format!("ended with exit status {code}"),
             None => format!("ended ({status})"),
         };
-        let detail = self.last_error_or_line().map(|line| format!(": {line}")).unwrap_or_default();
+        let detail = self.last_error_or_line().map_or_default(|line| format!(": {line}"));
         let command = program::command::shown(&self.settings.words);
         self.process = None;
         self.say(&how);

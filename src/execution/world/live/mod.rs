@@ -473,7 +473,7 @@ impl World {
             let nodes = host.nodes.iter().filter(|node| !self.system.has_same(node)).map(new_node);
             hosts.push(Host {
                 power: old.is_some_and(|old| old.power),
-                disk: old.map(|old| old.disk.clone()).unwrap_or_default(),
+                disk: old.map_or_default(|old| old.disk.clone()),
                 nodes: nodes.collect::<std::io::Result<_>>()?,
                 thread,
             });

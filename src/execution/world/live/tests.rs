@@ -4,6 +4,7 @@
 //! Most tests run the dual board, whose three programs all show sensor 2. It belongs to
 //! `card1_monitor`, and starts as OK (`true`).
 
+use std::assert_matches;
 use std::net::{TcpListener, TcpStream};
 
 use twinboard_configuration::files::folder::Folder;
@@ -86,7 +87,7 @@ fn states_and_sessions_are_found_again_at_other_ports() {
     let snapshot = wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     for (_, program) in snapshot.programs() {
         let connection = &program.state.connection;
-        assert!(matches!(connection, ConnectionState::Online { session_present: true, .. }));
+        assert_matches!(connection, ConnectionState::Online { session_present: true, .. });
     }
     world.end();
 }
@@ -133,7 +134,7 @@ fn a_port_that_the_user_chose_is_not_replaced() {
     let (world, _second) = start_at(port, PortChoice::Conf, data.path());
     let snapshot = wait_until(&world, |_| true);
     let run = &snapshot.hosts[0].broker().expect("a broker").run;
-    assert!(matches!(run, RunState::Failed(why) if why.contains("--ports auto")), "{run:?}");
+    assert_matches!(run, RunState::Failed(why) if why.contains("--ports auto"));
     world.end();
 }
 

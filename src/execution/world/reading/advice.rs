@@ -175,7 +175,7 @@ fn has_publisher(snapshot: &Snapshot, broker: &HostName, topic: &Topic) -> bool 
             continue;
         }
         publishers.push(message.origin);
-        let visits = journeys.get(message.key).map(|journey| journey.visits).unwrap_or_default();
+        let visits = journeys.get(message.key).map_or_default(|journey| journey.visits);
         if visits.first().is_some_and(|first| first.broker.as_board() == Some(broker)) {
             return true;
         }

@@ -1,5 +1,6 @@
 //! Tests which parts are named as disconnected, and when nobody is said to serve a pair's clients.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -116,7 +117,7 @@ fn a_machine_that_waits_for_its_partner_says_so_once() {
         assert_eq!(lab.snapshot().unserved_pair().expect(header).1, header);
         assert_eq!(names(lab), [""; 0]);
         let causes = causes(lab);
-        assert!(matches!(&causes[..], [one] if one.contains("its partner")), "{causes:?}");
+        assert_matches!(&causes[..], [one] if one.contains("its partner"));
     }
     assert_eq!(lone_primary.act("backup", Action::Start).snapshot().unserved_pair(), None);
     assert_eq!(causes(&mut lone_primary).len(), 1, "the refusals are still explained");

@@ -93,7 +93,7 @@ pub(crate) fn engine_of(snapshot: &Snapshot, program: &ProgramView) -> String {
     let board = snapshot.broker_of(program);
     let own = snapshot.system.brokers().find(|(_, host, _)| Some(&host.name) == board);
     let broker = own.or_else(|| snapshot.system.brokers().next());
-    broker.map(|(.., broker)| broker.engine.to_string()).unwrap_or_default()
+    broker.map_or_default(|(.., broker)| broker.engine.to_string())
 }
 
 /// All states that are lost now. A loss ends when its sensor changes, or comes back unchanged after
@@ -391,6 +391,8 @@ pub(super) fn words(change: &Change) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use twinboard_configuration::files::folder::Folder;
 
     use super::*;
@@ -455,7 +457,7 @@ mod tests {
         lab.wait(Duration::from_secs(10));
         let lost = lost_states(&lab.snapshot());
         let expected = LossReason::NoPersistence(HostName::new("board2"));
-        assert!(matches!(&lost[..], [state] if state.reason == expected), "{lost:?}");
+        assert_matches!(&lost[..], [state] if state.reason == expected);
     }
 
     #[test]

@@ -160,7 +160,7 @@ impl WorldBackend for World {
 
     fn connection(&self, index: NodeIndex) -> ConnectionState {
         let state = self.client(index).and_then(|client| self.sim.program_state(client));
-        state.map(|state| state.connection.clone()).unwrap_or_default()
+        state.map_or_default(|state| state.connection.clone())
     }
 
     fn program_state(&self, index: NodeIndex) -> ProgramState {

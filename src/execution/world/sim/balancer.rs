@@ -44,7 +44,7 @@ impl Sim {
         let name = HostName::new(name.as_str());
         let NodeNumber(number) = self.set_node(name, &[], Settings::default());
         let old = self.nodes[number].balancer.take();
-        let (is_running, pairs) = old.map(|old| (old.is_running, old.pairs)).unwrap_or_default();
+        let (is_running, pairs) = old.map_or_default(|old| (old.is_running, old.pairs));
         self.nodes[number].balancer = Some(Balancer {
             selection: Selection::new(targets.len(), settings.round_robin),
             targets,

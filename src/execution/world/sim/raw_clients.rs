@@ -52,7 +52,7 @@ impl Sim {
     /// The packets that the raw client received since the last call.
     pub fn take_received(&mut self, number: RawClientNumber) -> Vec<Packet> {
         let raw_client = self.raw_clients.get_mut(&number);
-        raw_client.map(|raw_client| std::mem::take(&mut raw_client.received)).unwrap_or_default()
+        raw_client.map_or_default(|raw_client| std::mem::take(&mut raw_client.received))
     }
 
     /// Breaks the connection of a raw client.

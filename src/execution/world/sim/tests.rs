@@ -3,6 +3,7 @@
 //!
 //! The flag of `Client::new` is Clean Session, and that of `Message::new` is retain.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -130,9 +131,9 @@ fn a_program_has_a_limit_of_messages_in_flight() {
         panic!("{sent:?}");
     };
     let released = client.packet(Packet::PubRec((*id).into()));
-    assert!(matches!(released[..], [Packet::PubRel(_)]), "{released:?}");
+    assert_matches!(released[..], [Packet::PubRel(_)]);
     let more = client.packet(Packet::PubComp((*id).into()));
-    assert!(matches!(more[..], [Packet::Publish(_)]), "{more:?}");
+    assert_matches!(more[..], [Packet::Publish(_)]);
 }
 
 /// No PUBREL follows a PUBREC with an error.

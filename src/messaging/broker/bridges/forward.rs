@@ -352,7 +352,7 @@ impl Broker {
         let session = &self.sessions[bridge.session];
         let settings = session.bridge.map(|number| self.bridge_settings(number));
         BridgeStatus {
-            name: settings.map(|settings| settings.name.clone()).unwrap_or_default(),
+            name: settings.map_or_default(|settings| settings.name.clone()),
             state: match &bridge.link {
                 Link::Stopped => BridgeState::Stopped,
                 Link::Dialling | Link::AwaitingConnack { .. } => BridgeState::Connecting,

@@ -317,5 +317,5 @@ impl Broker {
 
 /// The remote broker's reason string in brackets, or nothing.
 fn reason_suffix(properties: &Properties) -> String {
-    properties.reason_string().map(|text| format!(" ({text})")).unwrap_or_default()
+    properties.reason_string().map_or_default(|text| format!(" ({text})"))
 }

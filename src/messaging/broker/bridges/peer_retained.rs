@@ -204,6 +204,6 @@ impl Broker {
             return ClientId::new(&cluster.node);
         }
         let first = self.settings.bridges.iter().find(|bridge| bridge.peer);
-        first.map(|bridge| bridge.remote_clientid.clone()).unwrap_or_default()
+        first.map_or_default(|bridge| bridge.remote_clientid.clone())
     }
 }

@@ -1,6 +1,8 @@
 //! A store that fails or is full: the broker acknowledges nothing that is not durable, undoes
 //! nothing, and continues when the store works again.
 
+use std::assert_matches;
+
 use super::test_bench::*;
 
 #[test]
@@ -72,13 +74,13 @@ fn client_without_a_stored_session_gets_errors_while_the_store_fails() {
     bench.store_fails();
     bench.expect(stuck, []);
     let v5 = bench.send_connect(Connect { level: ProtocolLevel::V5, ..connect("v5", CLEAN) });
-    assert!(matches!(bench.take_sent(v5)[..], [Packet::ConnAck(_)]));
+    assert_matches!(bench.take_sent(v5)[..], [Packet::ConnAck(_)]);
     bench.send(v5, subscribe(1, &[("u", Q1)]));
     bench.expect(v5, [suback(1, &[Some(Q1)])]);
     bench.send(v5, publish("t", "y", Q1, 2));
     let sent = bench.take_sent(v5);
     let quota = Reason::QuotaExceeded;
-    assert!(matches!(&sent[..], [Packet::PubAck(ack)] if ack.reason == quota), "{sent:?}");
+    assert_matches!(&sent[..], [Packet::PubAck(ack)] if ack.reason == quota);
     assert!(bench.is_open(v5));
     let v311 = bench.send_connect(connect("v311", CLEAN));
     bench.expect(v311, [connack(NO_SESSION, Reason::Success)]);

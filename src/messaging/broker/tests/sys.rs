@@ -1,5 +1,6 @@
 //! Statistics that a broker publishes under `$SYS`.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use super::test_bench::*;
@@ -213,7 +214,7 @@ fn statistics_change_nothing_else() {
     bench.wait(secs(5 * INTERVAL_S));
     assert_eq!(bench.broker.status().refused, 0);
     let told = &bench.events[..];
-    assert!(matches!(told, [Event::Queued { .. }, Event::Committed { .. }]), "{told:?}");
+    assert_matches!(told, [Event::Queued { .. }, Event::Committed { .. }]);
 }
 
 #[test]

@@ -6,6 +6,8 @@
 //! for a message that was just published, `Subscribed` or `BridgeConnected` for a retained one.
 //! `waits for` (queued) and `not for` (dropped) end with the reason.
 
+use std::assert_matches;
+
 use super::test_bench::*;
 use crate::broker::MessageId;
 use crate::broker::storage::durable::StoredState;
@@ -457,7 +459,7 @@ fn trace_shows_a_packet_only_when_it_is_sent() {
     bench.commit();
     // Only the message and its delivery.
     let committed = bench.events.remove(0);
-    assert!(matches!(committed, Event::Committed { records: 2, .. }), "{committed:?}");
+    assert_matches!(committed, Event::Committed { records: 2, .. });
     expect(&mut bench, &["m2 to s on 3/2: t 1 Live"]);
     assert!(bench.is_open(s));
 }

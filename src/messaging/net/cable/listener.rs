@@ -221,6 +221,8 @@ impl CableListener {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::net::cable::event::{CableEvent, CableEventKind};
 
@@ -234,8 +236,8 @@ mod tests {
         let cable = CableListener::start(SharedCable::default(), target, observer).expect("a port");
 
         let _client = std::net::TcpStream::connect(cable.address()).expect("it connects");
-        assert!(matches!(events.recv().await, Some(CableEventKind::Opened { .. })));
+        assert_matches!(events.recv().await, Some(CableEventKind::Opened { .. }));
         cable.stop().await;
-        assert!(matches!(events.try_recv(), Ok(CableEventKind::Closed { .. })));
+        assert_matches!(events.try_recv(), Ok(CableEventKind::Closed { .. }));
     }
 }

@@ -27,7 +27,6 @@ use crate::net::transport::stream::Stream;
 
 pub(super) struct RequestClient(QueryClient);
 
-#[axum::async_trait]
 impl<S: Sync> FromRequestParts<S> for RequestClient {
     type Rejection = Error;
 

@@ -1,6 +1,7 @@
 //! Tests a running broker over TCP, for what its pure core cannot show: split packets, slow
 //! readers, acknowledgements that wait for the store, and how a stop or a kill ends connections.
 
+use std::assert_matches;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -274,7 +275,7 @@ async fn a_packet_over_the_limit_ends_the_connection() {
     assert!(client.closes_without_reset().await);
     let mut newcomer = Client::dial(address).await;
     newcomer.send(&Packet::Connect(Box::new(connect("x")))).await;
-    assert!(matches!(newcomer.next().await, Packet::ConnAck(_)));
+    assert_matches!(newcomer.next().await, Packet::ConnAck(_));
     broker.stop().await.expect("nothing to save");
 }
 

@@ -3,6 +3,7 @@
 //!
 //! Each test makes its own certificates. The tests' clients use the TLS settings of a bridge.
 
+use std::assert_matches;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -140,7 +141,7 @@ async fn ping_by_websocket(stream: impl AsyncRead + AsyncWrite + Unpin) {
     // A text frame must end the connection [MQTT-6.0.0-1].
     soon(socket.send(Message::Text("text".into()))).await.expect("open");
     while let Some(Ok(message)) = soon(socket.next()).await {
-        assert!(matches!(message, Message::Close(_)), "{message:?}");
+        assert_matches!(message, Message::Close(_));
     }
 }
 

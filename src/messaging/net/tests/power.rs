@@ -1,5 +1,6 @@
 //! Tests a frozen broker, and a broker whose disk is slow.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -37,7 +38,7 @@ async fn a_frozen_broker_answers_after_it_is_unfrozen() {
         assert!(soon(broker.status()).await.is_some());
         broker.thaw();
         assert_eq!(client.next().await, Packet::PingResp);
-        assert!(matches!(other.next().await, Packet::ConnAck(_)));
+        assert_matches!(other.next().await, Packet::ConnAck(_));
     }
     broker.freeze().await;
     soon(broker.stop()).await.expect("nothing to save");
@@ -50,7 +51,7 @@ async fn a_keep_alive_timeout_is_handled_after_the_broker_is_unfrozen() {
     let mut client = Client::dial(broker.addresses()[0]).await;
     let keep_alive = Connect { keep_alive_s: 1, ..connect("client") };
     client.send(&Packet::Connect(Box::new(keep_alive))).await;
-    assert!(matches!(client.next().await, Packet::ConnAck(_)));
+    assert_matches!(client.next().await, Packet::ConnAck(_));
     broker.freeze().await;
     sleep(Duration::from_millis(1_600)).await;
     broker.thaw();

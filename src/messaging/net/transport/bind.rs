@@ -159,6 +159,8 @@ fn port_owner(port: u16) -> Option<PortOwner> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::os::ports::free_address;
 
@@ -193,7 +195,7 @@ mod tests {
             let listener = bind((first, 0).into()).expect("a free port");
             let address = (second, listener.local_addr().expect("bound").port()).into();
             assert!(has_listener(address), "{address}");
-            assert!(matches!(bind(address), Err(BindError::Taken { owner: Some(_), .. })));
+            assert_matches!(bind(address), Err(BindError::Taken { owner: Some(_), .. }));
         }
         assert!(!has_listener((Ipv4Addr::LOCALHOST, 0).into()));
     }

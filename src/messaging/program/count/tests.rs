@@ -3,6 +3,7 @@
 //! There is no broker: a test gives a program its inputs at chosen times. `Token(n)` stands for the
 //! publication of the number n.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -241,7 +242,7 @@ fn a_tally_subscribes_once_per_session() {
     // The connection ended before SUBACK, so it subscribes again.
     tally.handle(ms(5), disconnected());
     assert_eq!(tally.handle(ms(6), connected(RESUMED_SESSION)), subscribe());
-    assert!(matches!(tally.state().connection, ConnectionState::Online { .. }));
+    assert_matches!(tally.state().connection, ConnectionState::Online { .. });
 }
 
 #[test]

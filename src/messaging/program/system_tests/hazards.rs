@@ -3,6 +3,8 @@
 //!
 //! Most begin with [`running`], in which sensors 1 and 4 are KO.
 
+use std::assert_matches;
+
 use super::model::{BROKER1, BROKER2, CARD1_SLOT, CARD2_SLOT};
 use super::*;
 use crate::program::tests::{ALL_TOPIC, CARD1_TOPIC};
@@ -40,7 +42,7 @@ fn a_restarted_card_2_publishes_no_defaults() {
         model.run();
         model.check();
     }
-    assert!(matches!(model.state(CARD2_SLOT).own_sensors[0].origin, Some((Origin::Restored, _))));
+    assert_matches!(model.state(CARD2_SLOT).own_sensors[0].origin, Some((Origin::Restored, _)));
 }
 
 #[test]
@@ -114,7 +116,7 @@ fn at_the_first_start_sensors_wait_for_the_other_board_and_then_get_their_defaul
     start(&mut model, &PARTS);
     model.run();
     model.check();
-    assert!(matches!(model.state(CARD1_SLOT).own_sensors[0].origin, Some((Origin::Assumed, _))));
+    assert_matches!(model.state(CARD1_SLOT).own_sensors[0].origin, Some((Origin::Assumed, _)));
     assert_eq!(model.state(CARD1_SLOT).note, "");
 }
 

@@ -23,7 +23,7 @@ fn child() {
             .expect("a commit");
     }
     let mut out = std::io::stdout();
-    for count in 0.. {
+    for count in 0..u64::MAX {
         let number = MessageId::first(state.role.start_count).0 + count;
         let client = client.clone();
         let delivery = delivery(number, Stage::Queued);

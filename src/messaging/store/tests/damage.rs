@@ -5,6 +5,7 @@
 //! (WAL). `abandon` leaves both behind. The records of `sample()` are for the client
 //! `card1_monitor`.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::fs;
 
@@ -261,7 +262,7 @@ fn a_log_without_its_store_is_not_replayed_into_a_new_one() {
     let moved = path.with_extension("aside");
     fs::rename(&path, &moved).expect("a file moved aside");
     let error = open_error(&path);
-    assert!(matches!(&error, StoreError::Orphaned { log, .. } if log.ends_with("broker.db-wal")));
+    assert_matches!(&error, StoreError::Orphaned { log, .. } if log.ends_with("broker.db-wal"));
     fs::rename(&moved, &path).expect("a file moved back");
     assert_eq!(open(&path).1, state_of(2, &sample()));
 }

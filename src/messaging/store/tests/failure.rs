@@ -2,6 +2,8 @@
 //! stored state. It also tests how the [`Writer`] thread retries them, and what it reports when it
 //! is stopped meanwhile.
 
+use std::assert_matches;
+
 use crossbeam_channel::{Receiver, unbounded};
 
 use super::*;
@@ -39,7 +41,7 @@ fn a_commit_succeeds_when_a_full_disk_has_space_again() {
         set_disk_full(&store, true);
         for _ in 0..3 {
             let error = store.commit(&records).expect_err("there is no space");
-            assert!(matches!(error, TableError::Sqlite(_)), "{error}");
+            assert_matches!(error, TableError::Sqlite(_), "{error}");
             assert!(error.to_string().contains("full"), "{error}");
         }
         // Nothing was written, so the session still exists.
@@ -118,7 +120,7 @@ fn a_commit_with_an_inconsistent_record_is_refused_as_a_whole() {
         for record in inconsistent_records() {
             let records = [message(99, "beside", b"it"), record];
             let error = store.commit(&records).expect_err("it does not fit");
-            assert!(matches!(error, TableError::Mismatch(_)), "{error}");
+            assert_matches!(error, TableError::Mismatch(_), "{error}");
         }
         store.commit(&[message(99, "beside", b"nothing")]).expect("it was not there");
         drop(store);
@@ -235,7 +237,7 @@ fn a_stop_returns_the_unsaved_commits() {
     let (writer, events) = writer(&path);
     let other = block_commits(&path);
     writer.submit(commit(1));
-    assert!(matches!(next_event(&events), WriterEvent::Failing { number: 1, .. }));
+    assert_matches!(next_event(&events), WriterEvent::Failing { number: 1, .. });
     writer.submit(commit(2));
     let unsaved = writer.stop().expect_err("nothing can be saved");
     let UnsavedCommits { file, numbers, reason } = &unsaved;
@@ -253,7 +255,7 @@ fn a_stop_saves_a_commit_that_waits_for_its_next_try() {
     let (writer, events) = writer(&path);
     let other = block_commits(&path);
     writer.submit(commit(1));
-    assert!(matches!(next_event(&events), WriterEvent::Failing { number: 1, .. }));
+    assert_matches!(next_event(&events), WriterEvent::Failing { number: 1, .. });
     drop(other);
     writer.stop().expect("all to be saved");
     assert_eq!(next_event(&events), WriterEvent::Committed { number: 1 });
@@ -269,7 +271,7 @@ fn abandon_ends_the_thread_at_once() {
         let other = block_commits(&path);
         if has_commit {
             writer.submit(commit(1));
-            assert!(matches!(next_event(&events), WriterEvent::Failing { number: 1, .. }));
+            assert_matches!(next_event(&events), WriterEvent::Failing { number: 1, .. });
         }
         writer.abandon();
         expect_end(&events);
@@ -307,7 +309,7 @@ fn a_writer_that_panics_reports_that_its_commits_fail() {
     let writer = Writer::spawn("test", open(&path).0, report).expect("a thread");
     writer.submit(Commit { number: 4, records: sample() });
     let event = events.recv_timeout(TIMEOUT);
-    assert!(matches!(event, Ok(WriterEvent::Failing { number: 4, .. })), "{event:?}");
+    assert_matches!(event, Ok(WriterEvent::Failing { number: 4, .. }));
 }
 
 #[test]

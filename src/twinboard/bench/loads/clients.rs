@@ -144,6 +144,8 @@ pub(crate) fn handle_packet(
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     fn publisher(qos: u8) -> Publisher {
@@ -202,6 +204,6 @@ mod tests {
     fn a_refused_message_is_an_error() {
         let frame = Frame { first_byte: 0x40, body: &[0, 1, 0x97], length: 5 };
         let refused = publisher(1).handle_ack(&frame, &mut Vec::new());
-        assert!(matches!(refused, Err(LoadError::MessageRefused(0x97))));
+        assert_matches!(refused, Err(LoadError::MessageRefused(0x97)));
     }
 }

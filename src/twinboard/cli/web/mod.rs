@@ -211,7 +211,7 @@ fn lesson_routes(user_paths: BTreeMap<String, String>) -> Router {
         let language = languages.and_then(|all| all.split([',', ';']).next()).unwrap_or_default();
         answer(read_again(&name), |folder| handout_in(language, folder).map(Html))
     };
-    Router::new().route("/:name", get(redirect)).route("/:name/handout", get(handout))
+    Router::new().route("/{name}", get(redirect)).route("/{name}/handout", get(handout))
 }
 
 fn handout_in(language: &str, folder: Folder) -> anyhow::Result<String> {

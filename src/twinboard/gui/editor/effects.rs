@@ -88,7 +88,7 @@ pub(crate) fn show_losses(ui: &mut Ui, system: &System, losses: &[&Loss]) {
         ui.label(RichText::new(text).color(palette.weak));
     }
     for Loss { row, advice, on_mosquitto } in losses {
-        let rules = row.rules.as_ref().map(|rules| format!(" ({rules})")).unwrap_or_default();
+        let rules = row.rules.as_ref().map_or_default(|rules| format!(" ({rules})"));
         let outcome =
             row.outcome.map_or("it forwards nothing".to_owned(), |outcome| outcome.to_string());
         let text = RichText::new(format!(

@@ -494,7 +494,7 @@ impl Files {
             old.folder.files.clone_from(&self.running);
             old.system().ok().map(Arc::new)
         });
-        let effects = old.map(|old| effects(&old, system)).unwrap_or_default();
+        let effects = old.map_or_default(|old| effects(&old, system));
         let title = match operation {
             Operation::Change => "",
             Operation::Undo => "Undone: ",

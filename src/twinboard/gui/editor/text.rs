@@ -73,7 +73,7 @@ pub(crate) fn show<'a>(
         for (index, row) in edit.galley.rows.iter().enumerate() {
             let rect = row.rect().translate(edit.galley_pos.to_vec2());
             let ends_line = row.ends_with_newline || index + 1 == edit.galley.rows.len();
-            let findings = by_line.get(&line).map(Vec::as_slice).unwrap_or_default();
+            let findings = by_line.get(&line).map_or_default(Vec::as_slice);
             if is_first_row && ui.is_rect_visible(rect) {
                 show_number(ui, rect, line, findings);
             }

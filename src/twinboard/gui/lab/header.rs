@@ -129,7 +129,7 @@ impl Lab {
     /// The text of the window's title bar: "Twinboard - Dual board - my-lab (edited)".
     #[cfg(not(target_arch = "wasm32"))]
     pub(crate) fn window_title(&self, title: &str) -> String {
-        let folder = self.folder_name(title).map(|name| format!(" - {name}")).unwrap_or_default();
+        let folder = self.folder_name(title).map_or_default(|name| format!(" - {name}"));
         let mark = if self.is_edited() { format!(" ({EDITED})") } else { String::new() };
         format!("Twinboard - {title}{folder}{mark}")
     }

@@ -24,7 +24,7 @@ impl Lab {
     pub(crate) fn teach(&mut self, lesson: Lesson) {
         if let Some((folder, _)) = self.editor.folder() {
             let loaded = twinboard_execution::run::lesson::load(folder);
-            let mut extras = loaded.map(|loaded| loaded.extras).unwrap_or_default();
+            let mut extras = loaded.map_or_default(|loaded| loaded.extras);
             extras.resize_with(lesson.parts.len(), Default::default);
             let answers = self.answers.get(&lesson.title).cloned().unwrap_or_default();
             let loaded = LoadedLesson { folder: folder.clone(), lesson, extras };

@@ -239,7 +239,7 @@ impl CableCard {
         };
         // The rules between peers are generated, so the card does not show them.
         let settings = if opposite.is_some() { None } else { settings };
-        let rules = settings.map(|settings| settings.rules.to_vec()).unwrap_or_default();
+        let rules = settings.map_or_default(|settings| settings.rules.to_vec());
         let opposite_cable = opposite.map(|(cable, _)| cable);
         let cables = || [cable].into_iter().chain(opposite_cable);
         Self {

@@ -1,6 +1,8 @@
 //! Tests who counts as a subscriber in the account, and how the window shows and dismisses it.
 //! `table` has the failures of a bridge.
 
+use std::assert_matches;
+
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::HostName;
 use twinboard_configuration::system::command::to_command;
@@ -184,7 +186,7 @@ fn a_client_that_subscribes_again_has_missed_its_gap_unless_it_only_fetches_a_st
     lab.console(listen).wait(Duration::from_secs(7));
     lab.click("card1_monitor", 1).click("card1_monitor", 2).click("card1_monitor", 3);
     let told = told(lab.console(listen));
-    assert!(matches!(&told[..], [one] if one.ends_with("missed 2 of 3 messages")), "{told:?}");
+    assert_matches!(&told[..], [one] if one.ends_with("missed 2 of 3 messages"));
 }
 
 #[test]
@@ -312,7 +314,7 @@ fn a_will_at_a_cut_bridge_is_missed_unless_it_is_queued_or_retained() {
         lab.console(&format!("mosquitto_sub -h board1 -i device -t '#' {will}"));
         lab.console("mosquitto_sub -h board1 -t '$share/g/count'").cut("bridge_to_broker2");
         let said = sentences(lab.act("mosquitto_sub 1", Action::Kill));
-        assert!(matches!(&said[..], [one] if one.contains(during_cut)), "{options}: {said:?}");
+        assert_matches!(&said[..], [one] if one.contains(during_cut), "{options}: {said:?}");
         let missed = Vec::from_iter(is_missed.then_some("`tally2` missed 1 of 1 message"));
         assert_eq!(told(lab.mend("bridge_to_broker2")), missed, "{options}");
         assert_eq!(lab.snapshot().lab.account.published, 1);
@@ -403,7 +405,7 @@ fn a_broker_that_refuses_a_message_by_closing_is_named() {
         let setting = format!("\n{setting}\npersistence true");
         let mut lab = SimLab::of(&changed("counting", &[("\npersistence true", &setting)]));
         let said = sentences(lab.console(&format!("mosquitto_pub -h board2 -t count {options}")));
-        assert!(matches!(&said[..], [one] if one.contains(cause)), "{setting}: {said:?}");
+        assert_matches!(&said[..], [one] if one.contains(cause), "{setting}: {said:?}");
     }
 }
 
@@ -529,7 +531,7 @@ fn a_queued_will_is_not_taken_for_an_equal_message() {
     lab.console(&format!("{DEVICE} --will-qos 1")).act("mosquitto_sub 3", Action::Kill);
     assert_eq!(lab.snapshot().lab.account.published, 3);
     let said = sentences(lab.mend("bridge_to_broker2").wait(Duration::from_secs(5)));
-    assert!(matches!(&said[..], [one] if one.contains("QoS 0")), "{said:?}");
+    assert_matches!(&said[..], [one] if one.contains("QoS 0"));
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Tests the edits of the dual board in the window: its switches, its sensors and its ports.
 
+use std::assert_matches;
+
 use egui_kittest::kittest::Queryable;
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::files::edit::{NewTile, SensorText};
@@ -225,8 +227,8 @@ fn other_values_leave_the_earlier_states_of_a_tile_as_they_were() {
     let all = truth::tiles(&snapshot);
     let tile = all.iter().find(|tile| tile.viewer.name.as_str() == "hub_display").expect("a tile");
     let lane = tile.owner.lane(&snapshot, &tile.truth.name);
-    assert!(matches!(lane[0].what, ChangeKind::Value(Some(true), None)), "{lane:?}");
-    assert!(matches!(lane[1].what, ChangeKind::Value(Some(false), None)), "{lane:?}");
+    assert_matches!(lane[0].what, ChangeKind::Value(Some(true), None), "{lane:?}");
+    assert_matches!(lane[1].what, ChangeKind::Value(Some(false), None), "{lane:?}");
 }
 
 #[test]
@@ -389,9 +391,7 @@ fn the_owner_of_a_topic_deletes_its_old_message() {
     for (action, expected) in [(Action::Stop, "first"), (Action::Start, CARD2)] {
         let found =
             Suggestion::of_old_retained(&lab.act(CARD2, action).snapshot(), &program(CARD2));
-        assert!(
-            matches!(found, Some(Suggestion::DeleteRetained(by, _)) if by == program(expected))
-        );
+        assert_matches!(found, Some(Suggestion::DeleteRetained(by, _)) if by == program(expected));
     }
 }
 

@@ -80,7 +80,7 @@ pub(crate) fn arrow(handshake: &Handshake, step: &Step) -> [String; 2] {
 }
 
 fn id_text(step: &Step) -> String {
-    step.id.map(|id| format!("id {id}")).unwrap_or_default()
+    step.id.map_or_default(|id| format!("id {id}"))
 }
 
 /// What stands beside a step, at the sender and at the receiver. Nothing does before its packet has

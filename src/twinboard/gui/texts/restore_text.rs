@@ -349,7 +349,7 @@ mod tests {
     use crate::gui::fixtures::SimLab;
 
     fn sentence(lab: &mut SimLab) -> String {
-        Restore::default().update(&lab.snapshot()).map(|(_, text)| text).unwrap_or_default()
+        Restore::default().update(&lab.snapshot()).map_or_default(|(_, text)| text)
     }
 
     #[test]

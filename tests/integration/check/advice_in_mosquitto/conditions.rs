@@ -1,6 +1,8 @@
 //! A finding that "you can ignore if …" does no harm in real mosquitto when that condition is met. The tests play
 //! Docker's part by putting the files in place. The conditions about mosquitto 1 and VerneMQ are not tried.
 
+use std::assert_matches;
+
 use twinboard::mqtt::QoS;
 
 use super::settings::pair;
@@ -108,7 +110,7 @@ fn a_bridge_finds_its_queue_again_under_the_same_host_name() {
         publisher.finish().expect("a handshake");
         edge.start();
         subscriber.connect(edge.address()).expect("a connection");
-        assert!(matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_))), "{}", edge.log());
+        assert_matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_)), "{}", edge.log());
     }
 }
 

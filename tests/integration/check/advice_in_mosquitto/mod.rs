@@ -6,6 +6,7 @@ mod conditions;
 mod old_sessions;
 mod settings;
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
@@ -244,7 +245,7 @@ fn assert_crosses(topic: &str, retain: bool, from: &Process, to: &Process) {
     subscriber.subscribe(topic, QoS::AtMostOnce).expect("a subscription");
     let mut publisher = connect("publisher", from);
     publisher.publish(topic, "hello", QoS::AtMostOnce, retain).expect("a connection");
-    assert!(matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_))), "{}", to.log());
+    assert_matches!(subscriber.receive(), Ok(ClientEvent::Arrived(_)), "{}", to.log());
 }
 
 #[test]

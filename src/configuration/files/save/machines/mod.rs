@@ -166,7 +166,7 @@ impl Folder {
         LAST.with_borrow_mut(|(text, boards)| {
             if text != self.scenario() {
                 let parsed = Scenario::parse(SCENARIO_FILE, self.scenario());
-                *boards = parsed.map(|scenario| scenario.boards).unwrap_or_default();
+                *boards = parsed.map_or_default(|scenario| scenario.boards);
                 self.scenario().clone_into(text);
             }
             boards.clone()

@@ -132,6 +132,8 @@ fn check_receive_maximum(link: &Link<'_>, found: &mut Findings) {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::lint::fixtures::system;
 
@@ -148,10 +150,8 @@ mod tests {
                 let edge =
                     ("edge.conf", "listener 2\nconnection up\naddress localhost:1\ntopic a out 0");
                 let found = CHECK.findings(&system(&[(&hub.0, &hub.1), edge]));
-                assert!(
-                    matches!(&found[..], [finding] if finding.fix.contains(fix)),
-                    "{name}, {limit}: {found:?}"
-                );
+                assert_matches!(&found[..], [finding] if finding.fix.contains(fix),
+                    "{name}, {limit}: {found:?}");
             }
         }
     }

@@ -66,8 +66,7 @@ fn find(system: &System, found: &mut Findings) {
         let Some(first) = owners.first() else { continue };
         for owner in &owners[1..] {
             let Some(at) = owner.location else { continue };
-            let place =
-                first.location.map(|(file, line)| format!(" ({file}:{line})")).unwrap_or_default();
+            let place = first.location.map_or_default(|(file, line)| format!(" ({file}:{line})"));
             let what = format!(
                 "{} and {}{place} have the same client id `{id}` at one broker: each disconnects \
                  the other",

@@ -56,8 +56,7 @@ fn find_own_topics(link: &Link<'_>, found: &mut Findings) {
             &local,
             rule.remote_prefix(),
         );
-        let example =
-            better.as_ref().map(|rule| format!(": `{}`", rule_line(rule))).unwrap_or_default();
+        let example = better.as_ref().map_or_default(|rule| format!(": `{}`", rule_line(rule)));
         found.add(
             Severity::Warning,
             link.rule_at(at),

@@ -57,7 +57,7 @@ impl<'a> Walker<'a> {
             );
             let site = link.remote_node.unwrap_or_else(|| {
                 *stand_ins.entry(key).or_insert_with(|| {
-                    names.push(address.map(ToString::to_string).unwrap_or_default());
+                    names.push(address.map_or_default(ToString::to_string));
                     sites.push((stand_in(&link.conf.settings, link.settings), Vec::new()));
                     sites.len() - 1
                 })

@@ -38,8 +38,7 @@ impl<'a> Teller<'a> {
     /// Tells of an event that is about no message.
     fn tell_connection(&mut self, entry: &Entry, board: &HostName, event: &'a BrokerEvent) {
         let system = &self.end.system;
-        let cables =
-            event.client().map(|client| self.follower.cables_of(board, client)).unwrap_or_default();
+        let cables = event.client().map_or_default(|client| self.follower.cables_of(board, client));
         let caption = match (event, &cables[..]) {
             // No retained message follows this subscription.
             (BrokerEvent::Subscribed { client, filter, .. }, [.., name])

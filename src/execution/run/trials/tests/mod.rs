@@ -152,9 +152,9 @@ fn first_finding(results: &Results) -> String {
             && !has_no_qos2
             && !(cfg!(windows) && outcome.trial == Trial::Stop)
     });
-    found
-        .map(|outcome| format!("{} {}: {}", outcome.grade, outcome.trial.name(), outcome.text))
-        .unwrap_or_default()
+    found.map_or_default(|outcome| {
+        format!("{} {}: {}", outcome.grade, outcome.trial.name(), outcome.text)
+    })
 }
 
 /// Each case has a habit, the grade and trial of its first finding, and words from that finding.

@@ -81,7 +81,7 @@ impl<'a> Hop<'a> {
 
     /// Whether the broker has had the time and the room to send the message.
     fn is_overdue(&self) -> bool {
-        let since = self.message.incoming_packets.last().map(|entry| entry.at).unwrap_or_default();
+        let since = self.message.incoming_packets.last().map_or_default(|entry| entry.at);
         self.session.is_some_and(|session| {
             session.queue.is_late(since, self.ledger.now)
                 || self.ledger.has_had_time_for(self.message, &session.queue)

@@ -115,7 +115,7 @@ impl Subscribers {
 
     /// The filters of a subscriber, each with the option No Local.
     pub(super) fn filters_of(&self, id: SubscriberId) -> BTreeMap<Filter, bool> {
-        self.get(id).map(|subscriber| subscriber.filters.clone()).unwrap_or_default()
+        self.get(id).map_or_default(|subscriber| subscriber.filters.clone())
     }
 
     pub(super) fn on_connection(&self, number: u64) -> Option<SubscriberId> {

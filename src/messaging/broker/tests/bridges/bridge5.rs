@@ -1,6 +1,8 @@
 //! Bridges with MQTT 5: their CONNECT and SUBSCRIBE, and the limits of the remote broker.
 //! [mosquitto.conf manual, `bridge_protocol_version`]
 
+use std::assert_matches;
+
 use crate::broker::event::DropReason;
 use crate::broker::monitoring::status::BridgeState;
 use crate::broker::tests::test_bench::*;
@@ -359,7 +361,7 @@ fn bridge_reports_the_disconnect_reason_and_dials_again() {
         last.contains("server shutting down") && last.contains("maintenance at noon"),
         "{last}"
     );
-    assert!(matches!(bench.broker.status().bridges[0].state, BridgeState::Waiting { .. }));
+    assert_matches!(bench.broker.status().bridges[0].state, BridgeState::Waiting { .. });
     connect_bridge(&mut bench, SESSION_PRESENT, &[]);
 }
 

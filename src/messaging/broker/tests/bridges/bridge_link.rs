@@ -1,6 +1,8 @@
 //! Tests the connection of a bridge: when it dials and to which address, how it obeys commands, and
 //! its keep-alive. Each test plays the remote broker.
 
+use std::assert_matches;
+
 use crate::broker::monitoring::status::BridgeState;
 use crate::broker::settings::StartType;
 use crate::broker::tests::counts;
@@ -71,7 +73,7 @@ fn bridge_returns_to_its_first_address() {
     assert!(bench.is_open(second));
     let first = bench.connect_bridge(NO_SESSION);
     bench.expect_closed(second, "the first address is back");
-    assert!(matches!(link_state(&bench), BridgeState::Connected { .. }));
+    assert_matches!(link_state(&bench), BridgeState::Connected { .. });
     bench.take_sent(first);
     bench.wait(secs(50));
     assert_eq!(bench.dials.len(), 0);
@@ -128,7 +130,7 @@ fn commands_start_stop_and_retry_a_bridge() {
     assert_eq!(bench.dials.len(), 0);
     command(&mut bench, BridgeCommand::Start);
     fail_next_dial(&mut bench);
-    assert!(matches!(link_state(&bench), BridgeState::Waiting { .. }));
+    assert_matches!(link_state(&bench), BridgeState::Waiting { .. });
     command(&mut bench, BridgeCommand::Retry);
     assert_eq!(bench.dials.len(), 1);
     command(&mut bench, BridgeCommand::Stop);

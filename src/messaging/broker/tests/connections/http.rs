@@ -1,6 +1,8 @@
 //! Tests the [MQTT clients that stand for HTTP requests](crate::broker::connections::http), and
 //! what they learn about a message to `$bridge/NAME/TOPIC`.
 
+use std::assert_matches;
+
 use crate::broker::connections::http::{PROPERTY, bridge_topic};
 use crate::broker::tests::test_bench::*;
 
@@ -114,7 +116,7 @@ fn a_message_that_a_full_queue_refuses_is_refused() {
     bench.expect(client, [puback(1)]);
     bench.send(client, publish("t", "2", Q1, 2));
     let answer = bench.take_sent(client);
-    assert!(matches!(&answer[..], [Packet::PubAck(ack)] if ack.reason == Reason::QuotaExceeded));
+    assert_matches!(&answer[..], [Packet::PubAck(ack)] if ack.reason == Reason::QuotaExceeded);
 }
 
 #[test]

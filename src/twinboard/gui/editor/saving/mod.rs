@@ -373,7 +373,7 @@ impl Saving {
     fn has_added_board(&self, files: &Files) -> bool {
         let saved = self.last_working().boards();
         let present = files.source.folder.boards();
-        let earlier = files.keeper.as_ref().map(|keeper| keeper.added_boards()).unwrap_or_default();
+        let earlier = files.keeper.as_ref().map_or_default(|keeper| keeper.added_boards());
         let mut all = present.iter().map(|board| &board.name).chain(&earlier);
         all.any(|name| saved.iter().all(|old| old.name != *name))
     }

@@ -188,7 +188,7 @@ impl Demos {
                 format!("{why}. {}.", text::switches(&snapshot.system, deviation))
             }
             (Problem::TimedOut(why) | Problem::AsRehearsed(why), _) => {
-                let exceptions = exceptions(snapshot).map(|text| text + " ").unwrap_or_default();
+                let exceptions = exceptions(snapshot).map_or_default(|text| text + " ");
                 let advice = snapshot
                     .programs()
                     .find_map(|(_, program)| snapshot.why_click_is_unused(program));

@@ -21,7 +21,7 @@ impl ChangedSwitch {
     pub(in crate::gui::lab) fn all(original: &System, edited: &System) -> Vec<Self> {
         let mut changed = Vec::new();
         for node in edited.hosts.iter().flat_map(|host| &host.nodes) {
-            let before = original.find(&node.name).map(NodeSwitch::all_of).unwrap_or_default();
+            let before = original.find(&node.name).map_or_default(NodeSwitch::all_of);
             for switch in NodeSwitch::all_of(node) {
                 if !before.is_empty() && !before.contains(&switch) {
                     changed.push(Self::OfNode(node.name.clone(), switch));

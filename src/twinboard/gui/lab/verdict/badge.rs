@@ -133,6 +133,6 @@ fn packet_of(cx: &ViewContext, message: JourneyKey) -> Option<u64> {
 fn counts_text(account: &Account) -> String {
     let counts = account.counts_text(&Outcome::WARNINGS);
     let counts = counts.as_deref().unwrap_or("none missed or duplicated");
-    let rest = account.uncounted_text().map(|text| format!("; {text}")).unwrap_or_default();
+    let rest = account.uncounted_text().map_or_default(|text| format!("; {text}"));
     format!("{} published by all clients, {counts}{rest}.", account.published)
 }

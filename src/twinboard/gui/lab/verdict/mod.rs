@@ -398,9 +398,7 @@ impl Verdict {
             } else if snapshot.lab.account.has_reason(Reason::Doubt(Doubt::FullQueue)) {
                 ": a queue is full".to_owned()
             } else {
-                unfinished_for_displays(snapshot)
-                    .map(|words| format!(": {words}"))
-                    .unwrap_or_default()
+                unfinished_for_displays(snapshot).map_or_default(|words| format!(": {words}"))
             };
             let (behind, short) = match cut_bridges(snapshot) {
                 Some(cut) if viewers.len() == 1 => {

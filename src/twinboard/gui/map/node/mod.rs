@@ -292,10 +292,8 @@ impl NodeCard {
                 sources.traffic.earlier_state(&program.name, &sensor.name).unwrap_or(sensor);
             let old_since =
                 if sources.are_tiles { None } else { sources.cx.old_since(program, sensor) };
-            let accuracy = sources
-                .accuracies
-                .map(|all| all.get(&program.name, &sensor.name))
-                .unwrap_or_default();
+            let accuracy =
+                sources.accuracies.map_or_default(|all| all.get(&program.name, &sensor.name));
             ShownSensor {
                 state: shown.clone(),
                 old_since,

@@ -58,10 +58,8 @@ pub(super) fn show_outside(
     {
         outbox.send(command);
     }
-    let queued = client
-        .at_broker
-        .map(|session| pending_text(Pending::of_session(session)))
-        .unwrap_or_default();
+    let queued =
+        client.at_broker.map_or_default(|session| pending_text(Pending::of_session(session)));
     controls::status(ui, level, &format!("{state}{queued}"));
     for mistake in clients::mistakes(snapshot, |seen| seen.session == client.session) {
         show_mistake(ui, snapshot, mistake);

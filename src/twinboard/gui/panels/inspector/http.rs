@@ -58,7 +58,7 @@ impl Form {
                 "{{\"topic\": {}, \"payload\": \"hello\"}}",
                 serde_json::Value::from(topic)
             ),
-            login: login.map(|(user, password)| format!("{user}:{password}")).unwrap_or_default(),
+            login: login.map_or_default(|(user, password)| format!("{user}:{password}")),
         }
     }
 

@@ -286,7 +286,7 @@ fn show_built_in(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, program: &P
     }
     if board.power && program.run == RunState::Running {
         let session = session_of(board, program);
-        let queued = session.as_ref().map(waiting_text).unwrap_or_default();
+        let queued = session.as_ref().map_or_default(waiting_text);
         if session.is_some_and(|session| session.connected) {
             controls::status(ui, Level::Good, &format!("Connected{queued}"));
         } else {

@@ -3,6 +3,7 @@
 //! `TestTrace` makes a trace packet by packet: entry n is at n ms after 12:00, and `Out` leads away
 //! from the end that has connected.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -378,11 +379,8 @@ fn the_hops_of_a_message_share_rows_until_they_are_unfolded() {
         row_text(&snapshot.system, &snapshot.entries.get(*row).expect("an entry").event)
     });
     let texts: Vec<_> = texts.collect();
-    assert!(
-        matches!(&texts[..], [card1, all, display] if display.starts_with("Board 2 -> Global display: PUBLISH") && card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")
-            && all.starts_with("Card 2 monitor -> Board 2: PUBLISH")),
-        "{texts:?}"
-    );
+    assert_matches!(&texts[..], [card1, all, display] if display.starts_with("Board 2 -> Global display: PUBLISH") && card1.starts_with("Card 1 monitor -> Board 1: PUBLISH")
+            && all.starts_with("Card 2 monitor -> Board 2: PUBLISH"));
     // To the broker, back to its publisher, over the bridge, and to the other monitor: four packets each.
     harness.get_by_label(&format!("Unfold the message of entry {}", rows[0])).click();
     harness.run();
@@ -422,11 +420,8 @@ fn a_dropped_packet_and_a_late_delivery_have_rows_of_their_own() {
     harness.run();
     let over_bridge = harness.query_all_by_label_contains("Board 1 -> Board 2: PUBLISH");
     let over_bridge: Vec<_> = over_bridge.filter_map(|row| row.accesskit_node().label()).collect();
-    assert!(
-        matches!(&over_bridge[..], [.., dropped, again]
-            if dropped.contains("dropped") && again.contains("DUP")),
-        "{over_bridge:?}"
-    );
+    assert_matches!(&over_bridge[..], [.., dropped, again]
+            if dropped.contains("dropped") && again.contains("DUP"));
 }
 
 #[test]

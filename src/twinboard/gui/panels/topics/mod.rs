@@ -168,7 +168,7 @@ impl Topics {
                 format!("went from {}", ends.join(" to "))
             }
         };
-        let at = last.at.map(|at| format!(" of {}", cx.clock.hms(at))).unwrap_or_default();
+        let at = last.at.map_or_default(|at| format!(" of {}", cx.clock.hms(at)));
         let text = format!("The message{at} on {} {way}.", place.1);
         self.selected = Some((place, text));
         Some(hops)

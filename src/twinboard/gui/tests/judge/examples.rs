@@ -4,6 +4,7 @@
 //! In the verdict's counts, `waiting` means queued. In the system `cluster`, `node4` has no
 //! persistence and is off at first.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -197,7 +198,7 @@ fn without_an_inventory_a_resumed_session_has_unknown_subscriptions() {
             .expect("the message");
         let hops = click.hops.iter().filter(|hop| hop.visit.is_some() && hop.to.cable() == cable);
         let states: Vec<_> = hops.map(|hop| &hop.state).collect();
-        assert!(matches!(click.origin, Origin::Client(_)));
+        assert_matches!(click.origin, Origin::Client(_));
         assert_eq!(states, [&expected]);
     }
 }

@@ -153,9 +153,7 @@ fn check_queues(run: &Run) -> Result<(), Falsehood> {
 pub(super) fn check_retained(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     let system = &lab.system;
     let retained_at = |name: &HostName| {
-        serving_broker(&run.world, name)
-            .map(|(_, broker)| broker.retained_messages())
-            .unwrap_or_default()
+        serving_broker(&run.world, name).map_or_default(|(_, broker)| broker.retained_messages())
     };
     let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
     let has_peers = bridges.any(|bridge| bridge.peer);
