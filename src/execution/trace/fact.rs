@@ -156,6 +156,9 @@ pub enum EditWait {
 pub struct SystemFacts {
     /// The user's own programs, and the clients of the console.
     pub own_programs: BTreeSet<NodeName>,
+    /// The programs that run on each board.
+    #[serde(default)]
+    pub programs: BTreeMap<HostName, BTreeSet<NodeName>>,
     /// The `max_packet_size` of each broker.
     pub packet_limits: BTreeMap<HostName, usize>,
     /// The brokers that lose their state when they end.
@@ -259,12 +262,13 @@ impl SystemFacts {
         let own_programs = system.programs().filter(|(.., program)| !program.setup.is_built_in());
         facts.own_programs.extend(own_programs.map(|(_, name, _)| name.clone()));
         for (index, name, program) in system.programs() {
+            let host = &system.hosts[index.host];
+            facts.programs.entry(host.name.clone()).or_default().insert(name.clone());
             let settings = &program.setup.facts;
             if program.setup.is_built_in() && !settings.subscribes.is_empty() {
                 let client = settings.session.client_id.clone();
                 let filters =
                     settings.subscribes.iter().map(|(filter, _)| filter.clone()).collect();
-                let host = &system.hosts[index.host];
                 let spare_board = if host.spare { Some(host.name.clone()) } else { None };
                 let is_tally = program.setup.can("counted");
                 let subscriber = SubscriberFacts { client, filters, spare_board, is_tally };

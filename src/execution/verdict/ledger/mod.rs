@@ -64,7 +64,7 @@ pub(crate) use self::facts::Totals;
 pub(crate) use self::journeys::Publication;
 pub(crate) use self::transit::Transit;
 
-use twinboard_configuration::system::name::{CableName, NodeName};
+use twinboard_configuration::system::{self, CableName, NodeName};
 use twinboard_messaging::broker::acl::Action;
 use twinboard_messaging::broker::http::is_for_bridge;
 use twinboard_messaging::mqtt::{ClientId, Topic};
@@ -151,6 +151,13 @@ impl Ledger {
     }
 
     fn follow(&mut self, entry: &Arc<Entry>) {
+        // The programs of a board end with its power, and the trace has no entries for that.
+        if let Event::Power { board, on: false } = &entry.event {
+            for node in self.system.programs.get(board).cloned().unwrap_or_default() {
+                let event = Event::Node { node, action: system::Action::Kill };
+                self.follow(&Arc::new(Entry { event, ..Entry::clone(entry) }));
+            }
+        }
         self.prepare_account(entry);
         if let Some(fact) = entry.event.fact() {
             return self.record_fact(fact, entry);

@@ -291,8 +291,7 @@ fn encode(
     );
     let image = image.region(&rect.intersect(whole), None);
     let mut bytes = Vec::new();
-    let [width, height] =
-        image.size.map(|pixels| u32::try_from(pixels).unwrap_or_default());
+    let [width, height] = image.size.map(|pixels| u32::try_from(pixels).unwrap_or_default());
     let mut encoder = png::Encoder::new(&mut bytes, width, height);
     encoder.set_color(png::ColorType::Rgb);
     encoder.set_compression(png::Compression::Fast);
