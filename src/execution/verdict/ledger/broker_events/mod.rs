@@ -103,7 +103,8 @@ impl Ledger {
                     let owner = self.assigned_ids.of_last_ended(board, client).unwrap_or(client);
                     return self.record_will(&key_of(owner), event, entry);
                 };
-                if let Some(key) = self.record_number(&key_of(client), *message, topic, packet) {
+                let from = self.assigned_ids.certain_key(key_of(client));
+                if let Some(key) = self.record_number(&from, *message, topic, packet) {
                     Recorder::of(self).tag_with_message(entry, key);
                     if let Event::Broker { board: machine, .. } = &entry.event {
                         self.note_acceptance(machine, key);
