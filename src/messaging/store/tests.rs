@@ -9,7 +9,6 @@ mod damage;
 mod failure;
 mod replay;
 
-use std::assert_matches;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -222,7 +221,7 @@ fn a_link_opens_the_same_store() {
     store.commit(&sample()).expect("a commit");
     let link = folder.path().join("link.db");
     std::os::unix::fs::symlink(&path, &link).expect("a link");
-    assert_matches!(Store::open(&link), Err(StoreError::InUse { .. }));
+    std::assert_matches!(Store::open(&link), Err(StoreError::InUse { .. }));
     drop(store);
     let (_store, state) = open(&link);
     assert_eq!(state, state_of(2, &sample()));
