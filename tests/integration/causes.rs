@@ -146,3 +146,29 @@ fn a_full_disk_and_the_refusals_that_follow_are_named() {
         assert!(report.contains(expected), "{expected}: {report}");
     }
 }
+
+#[test]
+fn a_full_disk_is_named_for_a_message_that_a_broker_refuses_by_closing_its_bridge() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let scenario = "title = 'T'
+        board = [
+            { name = 'far', conf = 'far.conf', program = [{ name = 'writer', kind = 'client' }] },
+            { name = 'near', conf = 'near.conf', program = [{ name = 'reader', kind = 'client', topics = ['a'] }] },
+        ]
+        step = [
+            { wait = 1 },
+            { disk_full = 'near' },
+            { wait = 0.1 },
+            { message = { program = 'writer', topic = 'a', payload = 'x', qos = 0, retain = true } },
+            { wait = 1 },
+        ]";
+    let far = "listener 1883 127.0.0.1\nallow_anonymous true\n";
+    let near = "listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n\
+                connection up\naddress localhost:1883\ntopic a in 2\nrestart_timeout 30\n";
+    for (name, text) in [("scenario.toml", scenario), ("far.conf", far), ("near.conf", near)] {
+        std::fs::write(folder.path().join(name), text).expect("a file");
+    }
+    let (report, _) = twinboard(&["sim", folder.path().to_str().expect("text")]);
+    let expected = "missed 1 of 1 message: refused by the broker of `near`, because the store";
+    assert!(report.contains(expected), "{report}");
+}

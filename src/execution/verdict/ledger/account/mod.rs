@@ -187,6 +187,15 @@ impl Ledger {
                     self.note_refused_messages(board, client, reason);
                 }
             }
+            Event::Broker { board, event: BrokerEvent::BridgeDown { bridge, reason } } => {
+                if let Some(reason) = DropReason::of_ending(reason)
+                    && let Some(facts) =
+                        self.bridges.all.iter().find(|it| it.cable.as_str() == bridge)
+                {
+                    let client = facts.local_key().client.clone();
+                    self.note_refused_messages(board, &client, Refusal::Reported(reason));
+                }
+            }
             Event::Power { board, on: false } => {
                 self.book.node_ends.insert(NodeName::new(board.as_str()), entry.at);
                 self.board_left(board.as_str());
