@@ -77,7 +77,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: cargo install cargo-audit --version 0.22.1 --locked
+      - run: cargo install cargo-audit --version 0.23.0 --locked
       - run: cargo audit
 
   package:
