@@ -26,7 +26,7 @@ use super::Endpoint;
 #[serde(rename_all = "snake_case")]
 pub enum Fact {
     /// The system from now on.
-    System(SystemFacts),
+    System(Box<SystemFacts>),
     Broker {
         board: HostName,
         change: StateChange,

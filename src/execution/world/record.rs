@@ -141,7 +141,7 @@ impl WorldRecord {
     pub(super) fn follow_system(&mut self, system: &System) -> Event {
         self.history.follow_system(system, &self.ledger);
         self.membership.follow_system(system);
-        Fact::System(SystemFacts::of(system)).into()
+        Fact::System(Box::new(SystemFacts::of(system))).into()
     }
 
     /// Adds an event to the trace and the ledger.

@@ -76,7 +76,7 @@ impl Ledger {
             Fact::System(system) => {
                 self.follow_programs(&system);
                 self.follow_persistence(&system);
-                self.system = Arc::new(system);
+                self.system = Arc::from(system);
             }
             Fact::Broker { board, change } => self.record_state_change(board, change, entry),
             Fact::Unreleased { board, client, packet_id, digest } => {
