@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Runs a command of cargo with Rust 1.96: assets/older-rust.sh COMMAND [OPTIONS]
-# Debian and conda-forge have the standard libraries for other platforms only in that version. With rustup's, no script
-# needs this one. Its clippy warns of the newer lints that Cargo.toml names; that fails nothing.
+# Lets Rust 1.96 compile Twinboard: assets/older-rust.sh CARGO_COMMAND [OPTIONS]
+# The caller puts that compiler first in PATH. It is needed where rustup cannot add a target: Debian and conda-forge have
+# no newer standard libraries for other platforms. Its clippy warns that it does not know some lints in Cargo.toml, but passes.
 set -euo pipefail
 command=$1
 shift
-# What Twinboard uses of Rust 1.100, and what is still unstable in 1.96.
+# The features that Twinboard uses, and that are stable in Rust 1.100 but not in 1.96.
 features=result_option_map_or_default
 export RUSTC_BOOTSTRAP=1 RUSTFLAGS="${RUSTFLAGS:-} -Zcrate-attr=feature($features) -Aunused_features"
 exec cargo "$command" --ignore-rust-version "$@"
