@@ -2,6 +2,8 @@
 
 use std::process::Command;
 
+use crate::common::answer::folder;
+
 const SCENARIO: &str = r#"
 title = "T"
 step = [{ wait = 1 }, { cut = "up" }, { publish = { program = "c", count = 100 } }, { wait = 1 }, { mend = "up" }, { wait = 31 }]
@@ -58,17 +60,14 @@ fn the_cause_comes_first() {
             true,
         ),
     ] {
-        let folder = tempfile::tempdir().expect("a folder");
         let near = format!(
             "listener 1884 127.0.0.1\nallow_anonymous true\nconnection up\naddress localhost:1883\n{bridge}\n"
         );
-        for (name, text) in [
+        let folder = folder(&[
             ("scenario.toml", SCENARIO),
             ("far.conf", "listener 1883 127.0.0.1\nallow_anonymous true\n"),
             ("near.conf", &near),
-        ] {
-            std::fs::write(folder.path().join(name), text).expect("a file");
-        }
+        ]);
         let (text, passed) =
             twinboard(&["sim", &folder.path().to_string_lossy(), "--engine", engine]);
         let first = text.lines().find(|line| {
@@ -105,12 +104,8 @@ fn check_says_what_its_simulations_cannot_show() {
         (guarded(), "user a\ntopic read #\ntopic write $SYS/a\n", false, "no client can publish"),
         (guarded(), "user a\ntopic write a\n", false, "\n1 note in 2 files"),
     ] {
-        let folder = tempfile::tempdir().expect("a folder");
-        for (name, text) in
-            [("near.conf", &*conf), ("hub.conf", "persistence true\n"), ("rights", rights)]
-        {
-            std::fs::write(folder.path().join(name), text).expect("a file");
-        }
+        let folder =
+            folder(&[("near.conf", &conf), ("hub.conf", "persistence true\n"), ("rights", rights)]);
         let arguments = ["check", folder.path().to_str().expect("a text"), "--topic=a"];
         let (said, _) = twinboard(&arguments[..2 + usize::from(topic)]);
         assert!(said.contains(expected), "{conf}{said}");
@@ -119,7 +114,6 @@ fn check_says_what_its_simulations_cannot_show() {
 
 #[test]
 fn a_full_disk_and_the_refusals_that_follow_are_named() {
-    let folder = tempfile::tempdir().expect("a folder");
     let scenario = "title = 'T'
         board = [{ name = 'one', conf = 'one.conf', program = [
             { name = 'writer', kind = 'client', mqtt = 5 },
@@ -134,9 +128,7 @@ fn a_full_disk_and_the_refusals_that_follow_are_named() {
             { wait = 1 },
         ]";
     let conf = "listener 1883 127.0.0.1\nallow_anonymous true\npersistence true\n";
-    for (name, text) in [("scenario.toml", scenario), ("one.conf", conf)] {
-        std::fs::write(folder.path().join(name), text).expect("a file");
-    }
+    let folder = folder(&[("scenario.toml", scenario), ("one.conf", conf)]);
     let (report, _) = twinboard(&["sim", folder.path().to_str().expect("text")]);
     for expected in [
         "`one` could not save new messages: the disk is full",
@@ -149,7 +141,6 @@ fn a_full_disk_and_the_refusals_that_follow_are_named() {
 
 #[test]
 fn a_full_disk_is_named_for_a_message_that_a_broker_refuses_by_closing_its_bridge() {
-    let folder = tempfile::tempdir().expect("a folder");
     let scenario = "title = 'T'
         board = [
             { name = 'far', conf = 'far.conf', program = [{ name = 'writer', kind = 'client' }] },
@@ -165,9 +156,7 @@ fn a_full_disk_is_named_for_a_message_that_a_broker_refuses_by_closing_its_bridg
     let far = "listener 1883 127.0.0.1\nallow_anonymous true\n";
     let near = "listener 1884 127.0.0.1\nallow_anonymous true\npersistence true\n\
                 connection up\naddress localhost:1883\ntopic a in 2\nrestart_timeout 30\n";
-    for (name, text) in [("scenario.toml", scenario), ("far.conf", far), ("near.conf", near)] {
-        std::fs::write(folder.path().join(name), text).expect("a file");
-    }
+    let folder = folder(&[("scenario.toml", scenario), ("far.conf", far), ("near.conf", near)]);
     let (report, _) = twinboard(&["sim", folder.path().to_str().expect("text")]);
     let expected = "missed 1 of 1 message: refused by the broker of `near`, because the store";
     assert!(report.contains(expected), "{report}");
