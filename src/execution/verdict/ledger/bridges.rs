@@ -57,6 +57,11 @@ impl Bridges {
         found
     }
 
+    /// The bridge that a broker's event names. It has the name of its cable.
+    pub(super) fn named(&self, name: &str) -> Option<&BridgeFacts> {
+        self.all.iter().find(|bridge| bridge.cable.as_str() == name)
+    }
+
     /// The bridge that has this session at its own broker.
     pub(super) fn local(&self, session: &SessionKey) -> Option<&BridgeFacts> {
         self.of(session).find(|bridge| bridge.is_local(session))

@@ -516,7 +516,7 @@ impl Ledger {
             let broker = self.broker_of(&Endpoint::Board(board.clone()));
             self.hang_up(board, &SessionKey { broker, client: client.clone() });
         } else if let BrokerEvent::BridgeDown { bridge, .. } = event
-            && let Some(facts) = self.bridges.all.iter().find(|it| it.cable.as_str() == bridge)
+            && let Some(facts) = self.bridges.named(bridge)
         {
             self.hang_up(board, &facts.local_key());
         }

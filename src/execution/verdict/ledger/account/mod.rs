@@ -189,8 +189,7 @@ impl Ledger {
             }
             Event::Broker { board, event: BrokerEvent::BridgeDown { bridge, reason } } => {
                 if let Some(reason) = DropReason::of_ending(reason)
-                    && let Some(facts) =
-                        self.bridges.all.iter().find(|it| it.cable.as_str() == bridge)
+                    && let Some(facts) = self.bridges.named(bridge)
                 {
                     let client = facts.local_key().client.clone();
                     self.note_refused_messages(board, &client, Refusal::Reported(reason));

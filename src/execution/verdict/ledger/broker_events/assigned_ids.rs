@@ -11,12 +11,12 @@ use crate::trace::Endpoint;
 use crate::verdict::tracker::{SessionKey, Tracker};
 
 /// The ledger's name of each connected client without an id, by the broker's name for it. Two that
-/// connect at the same moment may be swapped, so a violation may follow only from a certain name.
+/// connect at the same moment may be swapped, so no violation may follow from their names.
 #[derive(Debug, Clone, Default)]
 pub(in crate::verdict::ledger) struct AssignedIds {
     names: BTreeMap<SessionKey, ClientId>,
-    /// Those that have connected alone.
-    certain: BTreeSet<SessionKey>,
+    /// The clients that had no other one connecting beside them, so that their names cannot be swapped.
+    unambiguous: BTreeSet<SessionKey>,
     /// The last one that has disconnected. Its will is reported after that.
     last_ended: Option<(SessionKey, ClientId)>,
 }
@@ -41,17 +41,18 @@ impl AssignedIds {
                         && connection.ends.client.is_none()
                         && connection.connect.level != ProtocolLevel::V5
                 });
-                let names: Vec<_> = without_id.map(|it| &it.session.client).collect();
-                let is_free = |name: &&&ClientId| self.names.values().all(|known| known != **name);
-                if let Some(&name) = names.iter().find(is_free) {
-                    if names.len() == 1 {
-                        self.certain.insert(key.clone());
+                let mut candidates: Vec<_> = without_id.map(|it| &it.session.client).collect();
+                let is_alone = candidates.len() == 1;
+                candidates.retain(|name| self.names.values().all(|known| known != *name));
+                if let Some(&name) = candidates.first() {
+                    if is_alone {
+                        self.unambiguous.insert(key.clone());
                     }
                     self.names.insert(key, name.clone());
                 }
             }
             BrokerEvent::Disconnected { client, .. } => {
-                self.certain.remove(&key_of(client));
+                self.unambiguous.remove(&key_of(client));
                 self.last_ended =
                     self.names.remove_entry(&key_of(client)).or(self.last_ended.take());
             }
@@ -65,10 +66,10 @@ impl AssignedIds {
         (key.broker == *broker && key.client == *client).then_some(name)
     }
 
-    /// The ledger's key of a client that a broker names, unless it may be swapped with another.
-    pub(super) fn certain_key(&self, named: SessionKey) -> SessionKey {
+    /// Replaces an id that a broker has made up with the ledger's name, if that is unambiguous.
+    pub(super) fn resolve(&self, named: SessionKey) -> SessionKey {
         match self.names.get(&named) {
-            Some(name) if self.certain.contains(&named) => {
+            Some(name) if self.unambiguous.contains(&named) => {
                 SessionKey { client: name.clone(), ..named }
             }
             _ => named,

@@ -103,7 +103,7 @@ impl Ledger {
                     let owner = self.assigned_ids.of_last_ended(board, client).unwrap_or(client);
                     return self.record_will(&key_of(owner), event, entry);
                 };
-                let from = self.assigned_ids.certain_key(key_of(client));
+                let from = self.assigned_ids.resolve(key_of(client));
                 if let Some(key) = self.record_number(&from, *message, topic, packet) {
                     Recorder::of(self).tag_with_message(entry, key);
                     if let Event::Broker { board: machine, .. } = &entry.event {
