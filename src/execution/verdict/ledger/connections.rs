@@ -432,6 +432,7 @@ impl Ledger {
         if ended.persistent {
             self.journeys.lose_wills(
                 key,
+                ended.persistent,
                 if forgotten { Loss::QueueGone } else { Loss::SessionEnded },
                 |_| false,
             );

@@ -27,7 +27,7 @@ use super::session::{DeliveryKey, IncomingPublish};
 use super::{DeliveryStatus, Ledger};
 use crate::trace::{Endpoint, Entry};
 use crate::verdict::clients::Accepted;
-use crate::verdict::journey::Refusal;
+use crate::verdict::journey::{Loss, Refusal};
 use crate::verdict::quirks::Quirk;
 use crate::verdict::tracker::SessionKey;
 
@@ -319,11 +319,12 @@ impl Ledger {
     /// Ends the deliveries that the broker had lost before its acknowledgement arrived.
     fn lose_if_unsaved(&mut self, key: MessageKey) {
         let Some(message) = self.messages.get(key) else { return };
-        // In a split brain, only the other machine lacks it.
-        if self.is_at_computing_machine(message) {
-            return;
-        }
-        let unsaved = self.doubts.deliveries_of(key).into_iter();
+        // After a split brain, only the other machine lacks it. But this one may lack the session.
+        let is_held = self.is_at_computing_machine(message);
+        let is_lost = |delivery: &DeliveryKey| {
+            !is_held || self.doubts.reason_of_loss(*delivery) == Some(Loss::SessionLost)
+        };
+        let unsaved = self.doubts.deliveries_of(key).into_iter().filter(is_lost);
         let sessions: Vec<_> =
             unsaved.map(|(_, index)| message.deliveries[index].to.clone()).collect();
         for session in sessions {

@@ -139,6 +139,12 @@ impl JourneyRecord {
         reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code))
     }
 
+    /// Whether its will message goes to a session with QoS 1 or 2, which a broker stores.
+    fn is_will_stored_for(&self, session: &SessionKey) -> bool {
+        let mut deliveries = self.will.iter().flat_map(|will| &will.deliveries);
+        deliveries.any(|(it, _)| it.to == *session && it.qos > QoS::AtMostOnce)
+    }
+
     /// Why a will message has not been sent to a session; `None` if it has been.
     fn unsent_will(&self, session: &SessionKey) -> Option<&HopState> {
         let is_sent = self.copies.iter().any(|copy| copy.to == *session);
@@ -264,10 +270,11 @@ impl RecordedJourneys {
     }
 
     /// The will messages that were queued for a session are lost, except those for which `is_kept`
-    /// is true.
+    /// is true. A persistent session also queues those that wait while its client is connected.
     pub(super) fn lose_wills(
         &mut self,
         session: &SessionKey,
+        is_persistent: bool,
         loss: Loss,
         is_kept: impl Fn(MessageId) -> bool,
     ) {
@@ -281,6 +288,11 @@ impl RecordedJourneys {
             let Some(record) = self.log.records.get(journey.0) else { continue };
             let state = match (record.unsent_will(session), kept.contains(journey)) {
                 (Some(HopState::Queued | HopState::Interrupted), false) => HopState::Lost(loss),
+                (Some(HopState::InFlight), false)
+                    if is_persistent && record.is_will_stored_for(session) =>
+                {
+                    HopState::Lost(loss)
+                }
                 (Some(HopState::Interrupted), true) => HopState::Queued,
                 _ => continue,
             };

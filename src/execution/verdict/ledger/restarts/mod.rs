@@ -306,7 +306,8 @@ impl Ledger {
                 self.lose_held_qos0(&key);
             }
             let queue = listed.map(|listed| &listed.queue);
-            self.journeys.lose_wills(&key, loss, |number| {
+            let is_persistent = self.session(&key).persistent;
+            self.journeys.lose_wills(&key, is_persistent, loss, |number| {
                 queue.is_some_and(|queue| {
                     !queue.is_complete()
                         || queue.items.iter().any(|(message, _)| message.number == number)

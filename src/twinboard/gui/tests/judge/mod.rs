@@ -403,7 +403,7 @@ fn the_lab_tells_the_truth_about_a_pair_that_computes() {
     // In these, a client or a machine comes or leaves while messages wait for the backlog.
     let hard_seeds = [
         9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265, 289, 339, 429, 432, 450,
-        457, 537, 541, 553, 558, 574, 604, 636, 664, 687, 723, 838, 901, 999,
+        457, 537, 541, 553, 558, 574, 604, 636, 664, 687, 723, 838, 901, 916, 924, 999, 1122, 1239,
     ]
     .into_iter()
     .filter(|_| seeds().count() > 1);
