@@ -151,9 +151,10 @@ impl<'a> Hop<'a> {
             HopState::Lost(_) | HopState::Dropped(DropReason::Away) => {
                 return Reason::Miss(self.why_lost(delivery));
             }
-            // Nobody repeats a message with QoS 0.
+            // Nobody repeats a message with QoS 0. For an unsent one, the search also asks its sender.
             HopState::Unacknowledged
-                if self.message.packet_id.is_none() && !delivery.progress.is_open() =>
+                if (self.message.packet_id.is_none() || !self.was_sent())
+                    && !delivery.progress.is_open() =>
             {
                 return Reason::Miss(self.why_lost(delivery));
             }

@@ -328,7 +328,10 @@ impl Walk<'_> {
                     || (!ledger.brokers.reports(&message.broker)
                         && message.qos_on_arrival() == QoS::AtLeastOnce);
                 let here = if may_have_it && !hop.is_unsaved() { hop.finding() } else { None };
-                let here = here.filter(|finding| finding.is(Outcome::OnItsWay));
+                let is_diverged = ledger.is_diverged(&message.broker);
+                let here = here.filter(|finding| {
+                    finding.is(Outcome::OnItsWay) || (is_diverged && finding.is(Outcome::Unknown))
+                });
                 return here.into_iter().chain(with_sender).min();
             }
         }

@@ -381,9 +381,11 @@ impl Ledger {
     fn adopt_session(&mut self, key: &SessionKey, listed: &SessionInventory, since: u64) {
         let now = self.now;
         let is_connecting = self.tracker().connecting().any(|connecting| **connecting == *key);
+        // In a split brain, a clean session goes on at the other machine.
+        let is_served = self.is_diverged(&key.broker) && self.is_online(key);
         let session = self.session(key);
         // The settings of the broker's own bridge say whether its session is persistent.
-        if !session.persistent && session.rules.is_none() {
+        if !session.persistent && session.rules.is_none() && !is_served {
             // The CONNACK that calls this session new may still be in its cable.
             session.may_be_forgotten |= is_connecting;
             // A clean session is stored only for its will, without its subscriptions.
