@@ -200,6 +200,25 @@ fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
     });
 }
 
+/// The X server of a `Desk` has only an abstract socket, as for a program in a container.
+#[test]
+#[ignore = "needs user namespaces, Xvfb, openbox and xdotool"]
+fn the_lab_leaves_room_for_a_dock() {
+    in_own_network(|| {
+        let desk = Desk::with_screen("1366x768x24");
+        let settings = desk.folder.path().join("openbox.xml");
+        let dock = "<openbox_config><margins><left>66</left></margins></openbox_config>";
+        std::fs::write(&settings, dock).expect("a file");
+        let mut manager = desk.command("openbox");
+        let _manager = Job::start(manager.arg("--config-file").arg(settings).stderr(Stdio::null()));
+        wait_until("openbox runs", || !desk.output("xdotool get_num_desktops").is_empty());
+        let _program = Job::start(desk.command("twinboard").stderr(Stdio::null()));
+        // Openbox adds 2 pixels to the width.
+        let lab = "xdotool search --onlyvisible --name ^Twinboard getwindowgeometry";
+        wait_until("the Lab is beside the dock", || desk.output(lab).contains(" 1298x"));
+    });
+}
+
 /// The program is paused, so that all input waits for one late frame.
 #[test]
 #[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto's clients"]
