@@ -52,6 +52,13 @@ impl Desk {
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
+    /// Starts the window manager with this command line, and waits until it manages the screen.
+    fn start_openbox(&self, line: &str) -> Job {
+        let manager = Job::start(self.command(line).stderr(Stdio::null()));
+        wait_until("openbox runs", || !self.output("xdotool get_num_desktops").is_empty());
+        manager
+    }
+
     /// Starts a program, and gives its window a known size, in one of three columns of the screen.
     fn open(&self, line: &str, title: &str, column: u32) -> (Job, Window) {
         let job = Job::start(self.command(line).stderr(Stdio::null()));
@@ -155,8 +162,7 @@ fn card_2_restores_all_states_with_mosquitto() {
 fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
     in_own_network(|| {
         let desk = Desk::with_screen("1366x768x24");
-        let _manager = Job::start(desk.command("openbox").stderr(Stdio::null()));
-        wait_until("openbox runs", || !desk.output("xdotool get_num_desktops").is_empty());
+        let _manager = desk.start_openbox("openbox");
         let start = || Job::start(desk.command("twinboard").stderr(Stdio::null()));
         let program = start();
         let find = |title: &str| format!("xdotool search --onlyvisible --name {title}");
@@ -206,12 +212,9 @@ fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
 fn the_lab_leaves_room_for_a_dock() {
     in_own_network(|| {
         let desk = Desk::with_screen("1366x768x24");
-        let settings = desk.folder.path().join("openbox.xml");
         let dock = "<openbox_config><margins><left>66</left></margins></openbox_config>";
-        std::fs::write(&settings, dock).expect("a file");
-        let mut manager = desk.command("openbox");
-        let _manager = Job::start(manager.arg("--config-file").arg(settings).stderr(Stdio::null()));
-        wait_until("openbox runs", || !desk.output("xdotool get_num_desktops").is_empty());
+        std::fs::write(desk.folder.path().join("dock.xml"), dock).expect("a file");
+        let _manager = desk.start_openbox("openbox --config-file dock.xml");
         let _program = Job::start(desk.command("twinboard").stderr(Stdio::null()));
         // Openbox adds 2 pixels to the width.
         let lab = "xdotool search --onlyvisible --name ^Twinboard getwindowgeometry";

@@ -151,7 +151,8 @@ impl<'a> Hop<'a> {
             HopState::Lost(_) | HopState::Dropped(DropReason::Away) => {
                 return Reason::Miss(self.why_lost(delivery));
             }
-            // Nobody repeats a message with QoS 0. For an unsent one, the search also asks its sender.
+            // Nobody repeats a message with QoS 0. If a message was never sent to this receiver, the
+            // search also asks whether its sender will repeat it.
             HopState::Unacknowledged
                 if (self.message.packet_id.is_none() || !self.was_sent())
                     && !delivery.progress.is_open() =>

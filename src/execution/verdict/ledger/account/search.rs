@@ -328,6 +328,7 @@ impl Walk<'_> {
                     || (!ledger.brokers.reports(&message.broker)
                         && message.qos_on_arrival() == QoS::AtLeastOnce);
                 let here = if may_have_it && !hop.is_unsaved() { hop.finding() } else { None };
+                // If the machines of a pair differ, the one that has the message may yet deliver it.
                 let is_diverged = ledger.is_diverged(&message.broker);
                 let here = here.filter(|finding| {
                     finding.is(Outcome::OnItsWay) || (is_diverged && finding.is(Outcome::Unknown))

@@ -51,10 +51,14 @@ impl Ledger {
         active.collect()
     }
 
+    /// Whether a session is connected to a pair whose machines differ, as in a split brain.
+    pub(super) fn is_served_while_diverged(&self, key: &SessionKey) -> bool {
+        self.is_diverged(&key.broker) && self.is_online(key)
+    }
+
     /// Whether the partner of this machine serves a session, as it may during a split brain.
     pub(super) fn is_at_other_machine(&self, key: &SessionKey, machine: &HostName) -> bool {
-        self.is_diverged(&key.broker)
-            && self.is_online(key)
+        self.is_served_while_diverged(key)
             && self.connection_of(key).is_some_and(|open| !open.ends.has_end_at(machine))
     }
 

@@ -382,7 +382,7 @@ impl Ledger {
         let now = self.now;
         let is_connecting = self.tracker().connecting().any(|connecting| **connecting == *key);
         // In a split brain, a clean session goes on at the other machine.
-        let is_served = self.is_diverged(&key.broker) && self.is_online(key);
+        let is_served = self.is_served_while_diverged(key);
         let session = self.session(key);
         // The settings of the broker's own bridge say whether its session is persistent.
         if !session.persistent && session.rules.is_none() && !is_served {
