@@ -152,6 +152,12 @@ impl Brokers {
         wills.insert(0, will);
     }
 
+    /// Notes that a session has a will from before the trace. Its payload is unknown, so it must not
+    /// be taken for the will of a client without an id.
+    pub(super) fn add_restored_will_of(&mut self, owner: &SessionKey) {
+        self.wills.entry(owner.clone()).or_default();
+    }
+
     /// The wills that a broker may publish for a client, which may have got its id from the broker.
     pub(super) fn wills_of(&self, owner: &SessionKey) -> &[Content] {
         let without_id = || {

@@ -432,7 +432,6 @@ impl Ledger {
         if ended.persistent {
             self.journeys.lose_wills(
                 key,
-                ended.persistent,
                 if forgotten { Loss::QueueGone } else { Loss::SessionEnded },
                 |_| false,
             );
@@ -485,7 +484,12 @@ impl Ledger {
         if may_expire && saw_all && !session.has_expired(entry.at + CLOCK_TOLERANCE) {
             self.anomalies.forgotten_sessions.add(owed, key, entry);
         }
-        self.end_session(key, false);
+        if self.is_split(&key.broker) {
+            // The other machine may still have the session. Their next meeting shows whose state counts.
+            self.session(key).may_be_forgotten = true;
+        } else {
+            self.end_session(key, false);
+        }
     }
 
     /// A DISCONNECT removes the will, and may change the Session Expiry Interval.

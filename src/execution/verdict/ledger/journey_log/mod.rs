@@ -139,10 +139,14 @@ impl JourneyRecord {
         reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code))
     }
 
-    /// Whether its will message goes to a session with QoS 1 or 2, which a broker stores.
-    fn is_will_stored_for(&self, session: &SessionKey) -> bool {
-        let mut deliveries = self.will.iter().flat_map(|will| &will.deliveries);
-        deliveries.any(|(it, _)| it.to == *session && it.qos > QoS::AtMostOnce)
+    /// Whether its will message waits in the stored queue of a session. It may do so even while
+    /// the client is connected, for example at a broker that computes.
+    fn is_will_queued_for(&self, session: &SessionKey) -> bool {
+        match self.unsent_will(session) {
+            Some(HopState::Queued) => true,
+            Some(HopState::InFlight) => self.will.iter().any(|it| it.stored_for.contains(session)),
+            _ => false,
+        }
     }
 
     /// Why a will message has not been sent to a session; `None` if it has been.
@@ -162,6 +166,8 @@ pub(super) struct PublishedWill {
     /// The sessions that should get it, each with its connection at that time. Their packets are
     /// among the copies.
     pub deliveries: Vec<(Delivery, Option<u64>)>,
+    /// The persistent sessions among them that get it with QoS 1 or 2.
+    stored_for: BTreeSet<SessionKey>,
 }
 
 /// A PUBLISH of a broker that belongs to no delivery.
@@ -270,11 +276,10 @@ impl RecordedJourneys {
     }
 
     /// The will messages that were queued for a session are lost, except those for which `is_kept`
-    /// is true. A persistent session also queues those that wait while its client is connected.
+    /// is true.
     pub(super) fn lose_wills(
         &mut self,
         session: &SessionKey,
-        is_persistent: bool,
         loss: Loss,
         is_kept: impl Fn(MessageId) -> bool,
     ) {
@@ -286,17 +291,14 @@ impl RecordedJourneys {
             .collect();
         for (_, journey) in wills() {
             let Some(record) = self.log.records.get(journey.0) else { continue };
-            let state = match (record.unsent_will(session), kept.contains(journey)) {
-                (Some(HopState::Queued | HopState::Interrupted), false) => HopState::Lost(loss),
-                (Some(HopState::InFlight), false)
-                    if is_persistent && record.is_will_stored_for(session) =>
-                {
-                    HopState::Lost(loss)
+            let is_in_doubt = record.unsent_will(session) == Some(&HopState::Interrupted);
+            if kept.contains(journey) {
+                if is_in_doubt {
+                    self.log.note_will(*journey, session, HopState::Queued);
                 }
-                (Some(HopState::Interrupted), true) => HopState::Queued,
-                _ => continue,
-            };
-            self.log.note_will(*journey, session, state);
+            } else if is_in_doubt || record.is_will_queued_for(session) {
+                self.log.note_will(*journey, session, HopState::Lost(loss));
+            }
         }
     }
 
@@ -310,7 +312,7 @@ impl RecordedJourneys {
                 continue;
             }
             for (delivery, _) in record.will.iter().flat_map(|will| &will.deliveries) {
-                if record.unsent_will(&delivery.to) == Some(&HopState::Queued) {
+                if record.is_will_queued_for(&delivery.to) {
                     self.log.note_will(*journey, &delivery.to, HopState::Interrupted);
                 }
             }

@@ -43,7 +43,9 @@ impl Ledger {
     pub(super) fn active_machines(&self) -> BTreeMap<Endpoint, Endpoint> {
         let active = self.pairs.iter().filter_map(|(broker, pair)| {
             let machines = self.machines(broker);
-            let serving = machines.iter().find(|machine| self.restarts.is_running(machine));
+            // A frozen machine serves nobody, so its partner may have taken over.
+            let running = machines.iter().filter(|machine| self.restarts.is_running(machine));
+            let serving = running.min_by_key(|machine| self.protocol.is_frozen(machine.as_str()));
             let not_erased = machines.iter().find(|machine| !pair.is_empty(machine));
             let machine = serving.or(not_erased.filter(|_| pair.count_empty() > 0))?;
             Some((broker.clone(), Endpoint::Board(machine.clone())))
@@ -195,13 +197,20 @@ impl Ledger {
         }
     }
 
+    /// Whether a broker is a pair of which both machines serve clients.
+    pub(super) fn is_split(&self, broker: &Endpoint) -> bool {
+        self.pairs.contains_key(broker)
+            && self.machines(broker).iter().all(|it| self.is_serving(it))
+    }
+
+    fn is_serving(&self, machine: &HostName) -> bool {
+        self.restarts.is_running(machine) && !self.protocol.is_frozen(machine.as_str())
+    }
+
     /// Notes the beginning or the end of a split brain.
     pub(super) fn update_split(&mut self, broker: &Endpoint) {
-        let machines = self.machines(broker);
+        let is_split = self.is_split(broker);
         let Some(pair) = self.pairs.get_mut(broker) else { return };
-        let is_split = machines
-            .iter()
-            .all(|it| self.restarts.is_running(it) && !self.protocol.is_frozen(it.as_str()));
         pair.set_split(is_split, self.now);
         if is_split {
             self.set_diverged(broker, true);
@@ -215,8 +224,8 @@ impl Ledger {
         let Some(pair) = self.pairs.get_mut(&broker) else { return machines.len() == 1 };
         pair.erase(board);
         let is_gone = pair.count_empty() == machines.len();
-        // The other machine may have an older state.
-        if !machines.iter().any(|machine| self.restarts.is_running(machine)) {
+        // The other machine may have an older state, also if it is frozen.
+        if !machines.iter().any(|machine| self.is_serving(machine)) {
             self.set_diverged(&broker, !is_gone);
         }
         is_gone

@@ -80,6 +80,9 @@ impl Ledger {
             let key = SessionKey { broker: broker.clone(), client: listed.client.clone() };
             self.adopt_session(&key, listed, entry.number);
             self.interests_restored(&key, listed);
+            if listed.will.is_some() {
+                self.brokers.add_restored_will_of(&key);
+            }
             // An older subscription may have queued a message.
             self.session(&key).seen_from_start = listed.subscriptions.is_complete()
                 && listed.queue.is_complete()
@@ -306,8 +309,7 @@ impl Ledger {
                 self.lose_held_qos0(&key);
             }
             let queue = listed.map(|listed| &listed.queue);
-            let is_persistent = self.session(&key).persistent;
-            self.journeys.lose_wills(&key, is_persistent, loss, |number| {
+            self.journeys.lose_wills(&key, loss, |number| {
                 queue.is_some_and(|queue| {
                     !queue.is_complete()
                         || queue.items.iter().any(|(message, _)| message.number == number)

@@ -2,7 +2,7 @@
 //! has the end of the owner's connection and the will's packets, in any order.
 
 use twinboard_messaging::broker::Event as BrokerEvent;
-use twinboard_messaging::mqtt::{Filter, Message, Topic};
+use twinboard_messaging::mqtt::{Filter, Message, QoS, Topic};
 
 use super::Recorder;
 use crate::trace::Entry;
@@ -81,6 +81,11 @@ impl Recorder<'_> {
         deliveries: Vec<Delivery>,
     ) {
         let delays: Vec<_> = self.delays(None, &deliveries).collect();
+        let stored = deliveries.iter().filter(|delivery| {
+            delivery.qos > QoS::AtMostOnce
+                && self.brokers.find_session(&delivery.to).is_some_and(|it| it.persistent)
+        });
+        let stored_for = stored.map(|delivery| delivery.to.clone()).collect();
         let with_connections = deliveries.into_iter().map(|delivery| {
             let session = self.brokers.find_session(&delivery.to);
             (delivery, session.and_then(|session| session.connection))
@@ -91,6 +96,7 @@ impl Recorder<'_> {
             qos: message.qos,
             retain: message.retain,
             deliveries: with_connections.collect(),
+            stored_for,
         };
         if let Some(record) = self.log.record_mut(journey) {
             record.origin = Origin::Will(Some(owner.client.clone()));
