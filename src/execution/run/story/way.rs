@@ -19,7 +19,7 @@ use super::scene::{Caption, Tone};
 use crate::trace::{Endpoint, names};
 use crate::verdict::account::{Exception, Outcome, SubscriberAccount, SubscriberName, Via};
 use crate::verdict::journey::{
-    Beginning, Hop, HopState, Journey, JourneyKey, Origin, Receiver, text,
+    Beginning, Hop, HopState, Journey, JourneyKey, Loss, Origin, Receiver, text,
 };
 use crate::world::reading::follower::Follower;
 use crate::world::snapshot::ProgramView;
@@ -218,6 +218,14 @@ impl<'a> Way<'a> {
             {
                 self.prefix_is_gone(journey, viewer)
             }
+            Some((journey, hop)) if self.is_uncounted(hop) => {
+                let system = &self.snapshot().system;
+                let name = text::receiver(&hop.to, system);
+                let words = format!(": not delivered to {name}, whose session has ended");
+                let caption = Caption::of_hop(journey, hop, &hop.state, system);
+                Caption { tone: Tone::Ends, words, ..caption }
+                    .because("That does not count as a missed message.")
+            }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
                 Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)
             }
@@ -229,6 +237,14 @@ impl<'a> Way<'a> {
             since: since.unwrap_or(last),
             state: stop.map(|(_, hop)| hop.state.clone()),
         }
+    }
+
+    /// Whether a hop has ended with the session of a client for which the account does not count the
+    /// message, for example because the client has not come back.
+    fn is_uncounted(&self, hop: &Hop) -> bool {
+        let Receiver::Client { id, .. } = &hop.to else { return false };
+        hop.state == HopState::Lost(Loss::SessionEnded)
+            && self.all_exceptions().all(|(subscriber, _)| subscriber.session.client != *id)
     }
 
     /// The caption of a message that a bridge has renamed with a prefix which the user has since
@@ -286,7 +302,8 @@ impl<'a> Way<'a> {
         let ranked = stops.filter_map(|(journey, hop)| {
             let distance =
                 viewer.map_or(Some(0), |viewer| self.distance(journey, hop, viewer, &distances))?;
-            Some(((distance, cause_rank(journey, hop)), (journey, hop)))
+            let rank = (distance, self.is_uncounted(hop), cause_rank(journey, hop));
+            Some((rank, (journey, hop)))
         });
         Some(ranked.min_by_key(|(rank, _)| *rank)?.1)
     }
@@ -387,9 +404,12 @@ impl<'a> Way<'a> {
         &self,
         outcome: Outcome,
     ) -> impl Iterator<Item = (&'a SubscriberAccount, &'a Exception)> {
+        self.all_exceptions().filter(move |(_, it)| it.outcome() == outcome && !it.is_voluntary())
+    }
+
+    fn all_exceptions(&self) -> impl Iterator<Item = (&'a SubscriberAccount, &'a Exception)> {
         let lab = &self.snapshot().lab;
-        let all = self.journeys.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account));
-        all.filter(move |(_, it)| it.outcome() == outcome && !it.is_voluntary())
+        self.journeys.iter().flat_map(|it| lab.journeys.exceptions(it.key, &lab.account))
     }
 
     /// Whether switches explain why the viewers have missed the change.

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::conf::scenario::BreachKind;
-use twinboard_configuration::system::Command;
+use twinboard_configuration::system::{Command, NodeName};
+use twinboard_execution::run::story::{Fate, Subject, Tone};
 use twinboard_execution::verdict::Cause;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::journey::{HopState, Loss, Origin, Refusal};
@@ -386,4 +387,23 @@ fn a_retained_copy_that_is_repeated_on_each_connection_is_no_duplicate() {
     let steps =
         [&full[..], &ERASE_BOARD1, &["start = { broker = 'board1' }", "disk_ok = 'board2'"]];
     assert_eq!(view_after("dual-board", &steps.concat()).verdict.counts.doubled, 0);
+}
+
+#[test]
+fn a_label_calls_a_message_lost_only_if_the_account_counts_the_miss() {
+    let visit = "console = 'mosquitto_sub -h primary -t topicC -q 1 -i guest -c -E'";
+    let stop = "stop = { program = 'sensor' }";
+    let end = "end_session = { board = 'primary', client = 'guest' }";
+    for (steps, tone, is_missed) in [
+        (&[visit, stop][..], Tone::Waits, false),
+        (&[visit, stop, end], Tone::Ends, false),
+        // The client has come back, so its gap counts.
+        (&[visit, stop, end, visit], Tone::Lost, true),
+    ] {
+        let cx = ViewContext::new(Arc::new(play("primary-backup", steps).world.snapshot()));
+        let last_number = Subject::Message(NodeName::new("sensor"));
+        let fate = Fate::of(cx.follower(), cx.tiles(), &last_number).expect("a message");
+        let misses = cx.lab.account.exceptions(&[Outcome::Missed]);
+        assert_eq!((fate.caption.tone, !misses.is_empty()), (tone, is_missed), "{steps:?}");
+    }
 }
