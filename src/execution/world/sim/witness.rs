@@ -11,7 +11,7 @@ use bytes::Bytes;
 use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::broker::status::{Role, SessionStatus};
-use twinboard_messaging::broker::{Broker, Event, Input, Output, StoredState};
+use twinboard_messaging::broker::{Broker, Event, Input, MessageId, Output, StoredState};
 use twinboard_messaging::mqtt::packet::Publish;
 use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, QoS, Topic};
 use twinboard_messaging::program::{self, Link};
@@ -45,8 +45,8 @@ pub enum Sighting {
     Handed(Handed),
     /// A broker with these sessions reads a PUBLISH.
     Read { at: Duration, broker: HostName, publish: Publish, sessions: Vec<SessionStatus> },
-    /// A broker with these sessions accepts a message. One that computes may have read it long ago.
-    Accepted { at: Duration, broker: HostName, sessions: Vec<SessionStatus> },
+    /// A broker that computes accepts a message, which it may have read long ago, with these sessions.
+    Accepted { at: Duration, broker: HostName, payload: Bytes, sessions: Vec<SessionStatus> },
     /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
     Answered {
         at: Duration,
@@ -159,7 +159,9 @@ impl Sim {
         let conn = match output {
             Output::Send { conn, packet: Packet::ConnAck(ack) } if !ack.reason.is_error() => conn,
             Output::Send { conn, packet: Packet::SubAck(_) } => conn,
-            Output::Event(Event::Published { .. }) => return self.witness_acceptance(node),
+            Output::Event(Event::Published { message, .. }) => {
+                return self.witness_acceptance(node, *message);
+            }
             _ => return,
         };
         if let Some((connection, _)) = self.other_end(ConnectionEnd::Node(node, *conn))
@@ -177,11 +179,12 @@ impl Sim {
         }
     }
 
-    fn witness_acceptance(&mut self, node: NodeNumber) {
+    fn witness_acceptance(&mut self, node: NodeNumber, message: MessageId) {
         let Some(broker) = self.broker(node) else { return };
+        let Some(payload) = broker.payload_in_backlog(message).cloned() else { return };
         let sessions = broker.status().sessions;
         let broker = self.nodes[node.0].name.clone();
-        self.witness(Sighting::Accepted { at: self.now, broker, sessions });
+        self.witness(Sighting::Accepted { at: self.now, broker, payload, sessions });
     }
 
     /// Notes what a client's library tells its program.

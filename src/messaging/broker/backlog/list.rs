@@ -69,6 +69,10 @@ impl Backlog {
         !self.computed.is_empty()
     }
 
+    pub(super) fn waiting(&self) -> impl Iterator<Item = &NumberedMessage> {
+        self.waiting.iter().map(|item| &item.numbered)
+    }
+
     /// Whether publishers must wait.
     pub(crate) fn is_full(&self) -> bool {
         self.taken_places >= MAX_WAITING

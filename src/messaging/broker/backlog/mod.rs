@@ -18,6 +18,8 @@ pub(super) mod list;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 use self::list::{FIRST_WAIT, MAX_UNCLEARED};
 use super::Broker;
 use super::ids::{ConnId, SessionKey};
@@ -52,6 +54,13 @@ impl Broker {
             self.compute_next(self.now);
         }
         self.backlog.add(numbered, &mut self.commits);
+    }
+
+    /// For tests: the payload of a message that is not computed yet.
+    #[doc(hidden)]
+    pub fn payload_in_backlog(&self, id: MessageId) -> Option<&Bytes> {
+        let numbered = self.backlog.waiting().find(|numbered| numbered.id == id)?;
+        Some(&numbered.message.payload)
     }
 
     /// Gives a new subscription of a clean session the messages from before this start that are not

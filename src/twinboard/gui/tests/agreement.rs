@@ -7,8 +7,8 @@ use twinboard_execution::run::slices::finish;
 use twinboard_execution::run::story::{Fate, Tone};
 use twinboard_execution::trace::names::unquoted;
 use twinboard_execution::verdict::Cause;
-use twinboard_execution::verdict::account::{Outcome, SubscriberAccount};
-use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::verdict::account::{Outcome, SubscriberAccount, SubscriberName};
+use twinboard_execution::verdict::journey::{Hop, HopState, Receiver};
 
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
@@ -125,8 +125,19 @@ fn check_report(report: &str, missed: &Misses) -> Result<(), String> {
 /// The label of a message that only one cause has kept from its subscribers names that cause.
 pub(super) fn check_cause(cx: &ViewContext, fate: &Fate) -> Result<(), String> {
     let Some(key) = fate.journey else { return Ok(()) };
-    let all: Vec<_> = cx.lab.journeys.exceptions(key, &cx.lab.account).map(|(_, it)| it).collect();
-    let is_at_hop = matches!(fate.state, Some(HopState::Lost(_) | HopState::Dropped(_)));
+    let Some(journey) = cx.follower().journey(key) else { return Ok(()) };
+    let (subscribers, all): (Vec<_>, Vec<_>) =
+        cx.lab.journeys.exceptions(key, &cx.lab.account).unzip();
+    // The label may be about a client that has got the state from a later message.
+    let leads_to_subscriber = |hop: &Hop| match &hop.to {
+        Receiver::Client { id, .. } => subscribers
+            .iter()
+            .any(|it| it.session.client == *id || matches!(it.name, SubscriberName::Group(_))),
+        _ => true,
+    };
+    let mut hops = journey.hops.iter().filter(|hop| Some(&hop.state) == fate.state.as_ref());
+    let is_at_hop = matches!(fate.state, Some(HopState::Lost(_) | HopState::Dropped(_)))
+        && hops.any(leads_to_subscriber);
     let Some(miss) = all.first().filter(|first| {
         first.outcome() == Outcome::Missed && all.iter().all(|it| it.cause == first.cause)
     }) else {

@@ -76,9 +76,11 @@ pub(super) fn check(
         ensure(!is_unexplained, "the account has no cause", details)?;
         let is_unknown = matches!(reason, Some(Reason::Doubt(doubt)) if doubt != Doubt::Diverged);
         ensure(!is_unknown, "the account says unknown", details)?;
-        // A retained copy, a backlog, a repeat or a move to another broker may bring a missed message.
+        // A retained copy, a backlog, an older state, a repeat or a move to another broker may bring
+        // a missed message.
         let may_come_late = truth.retained.contains(&item.1)
             || truth.may_be_from_backlog(&item)
+            || truth.in_older_copy.contains(&item)
             || !truth.is_unique(&item.1)
             || truth.has_repeats
             || truth.clients.moved.contains(&item.0);

@@ -20,6 +20,7 @@ use twinboard_messaging::cable::CableState;
 use twinboard_messaging::program::console;
 
 use super::clients::WATCHER;
+use super::promises::broker_name;
 use super::truth::{Item, Truth};
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
@@ -109,8 +110,9 @@ impl Claims {
             let loss = self.called_lost.get(item);
             // The loss at one broker stands, and the client has got the message from another.
             let is_from_another = is_lost && truth.clients.moved.contains(&item.0);
+            let is_restored = truth.may_be_from_backlog(item) || truth.in_older_copy.contains(item);
             ensure(
-                loss.is_none() || is_copy || is_from_another || truth.may_be_from_backlog(item),
+                loss.is_none() || is_copy || is_from_another || is_restored,
                 "called lost, and then received",
                 (item, loss),
             )?;
@@ -222,10 +224,10 @@ fn false_claim(
 ) -> Option<&'static str> {
     let broker = visit.broker.as_board()?;
     let content = journey.payload.clone();
-    // Whether the broker had such a session each time when it read the message.
+    // Whether the broker had such a session each time when one of its machines read the message.
     let always_had = |fits: &dyn Fn(&SessionStatus) -> bool| {
-        let reads = truth.read.get(&(broker.clone(), content.clone())).into_iter().flatten();
-        let mut reads = reads.filter(|(at, _)| *at >= visit.at).peekable();
+        let reads = truth.reads_at(&broker_name(&cx.system, broker), &content);
+        let mut reads = reads.into_iter().filter(|(at, _)| *at >= visit.at).peekable();
         reads.peek().is_some() && reads.all(|(_, sessions)| sessions.iter().any(fits))
     };
     let is_receiver = |session: &SessionStatus| Some(&session.client) == hop.to.session();
@@ -270,12 +272,7 @@ fn false_claim(
             let is_online = |session: &SessionStatus| {
                 is_receiver(session) && session.connected && subscribes(session)
             };
-            // A broker that computes may accept a message after its receiver has left.
-            let mut later = truth.sessions_while_waiting(broker, visit.at);
-            (
-                always_had(&is_online) && later.all(|sessions| sessions.iter().any(is_online)),
-                "the receiver was not offline",
-            )
+            (always_had(&is_online), "the receiver was not offline")
         }
         HopState::Silenced => {
             (!is_silent() && !is_silent_behind_balancer(), "the cable is not cut")

@@ -400,11 +400,11 @@ fn the_lab_tells_the_truth_about_primary_and_backup() {
 #[test]
 fn the_lab_tells_the_truth_about_a_pair_that_computes() {
     let lab = Lab::builtin("primary-backup");
-    // In these, a client or a machine comes or leaves while messages wait for the backlog.
+    // In these, a client, a session or a machine comes or leaves while messages wait.
     let hard_seeds = [
-        9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 165, 187, 196, 265, 289, 339, 429, 432, 450,
-        457, 537, 541, 553, 558, 574, 604, 636, 664, 687, 723, 838, 901, 916, 924, 999, 1122, 1239,
-        1396, 1399, 1564,
+        9, 16, 18, 24, 34, 36, 37, 52, 58, 72, 91, 153, 165, 187, 196, 265, 289, 339, 429, 432,
+        450, 457, 537, 541, 553, 558, 574, 604, 636, 664, 687, 723, 816, 838, 853, 901, 916, 924,
+        999, 1111, 1122, 1239, 1288, 1347, 1396, 1399, 1482, 1564,
     ]
     .into_iter()
     .filter(|_| seeds().count() > 1);

@@ -4,13 +4,11 @@
 use std::time::Duration;
 
 use twinboard_execution::run::story::{Fate, Subject, Tone};
-use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::{Outcome, SubscriberName};
 use twinboard_execution::verdict::journey::{HopState, Loss, Refusal};
 use twinboard_execution::world::history::ChangeKind;
 use twinboard_execution::world::reading::truth::{Tile, tiles};
 use twinboard_messaging::broker::event::DropReason;
-use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::program::Origin;
 
 use super::cards::says;
@@ -44,7 +42,6 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
         let Some(fate) = Fate::of(cx.follower(), cx.tiles(), &subject) else { continue };
         // A subscriber has not missed what the ACL forbids it, or what came before it.
         let is_no_miss = has_later_subscriber(cx, &fate)
-            || has_ended_with_later_session(cx, &fate)
             || matches!(
                 fate.state,
                 Some(
@@ -53,7 +50,10 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
                         | HopState::Lost(Loss::NoSession { is_clean: false })
                 )
             );
-        let agree = fate.caption.tone != Tone::Lost || is_no_miss || !denies_loss(&header.text);
+        // A dropped packet is red, although its message comes on the next connection.
+        let is_late = matches!(fate.state, Some(HopState::Stalled(_))) && !is_green;
+        let is_lost = fate.caption.tone == Tone::Lost && !is_no_miss && !is_late;
+        let agree = !is_lost || !denies_loss(&header.text);
         ensure(agree, "a callout has a loss that the header denies", (&header.text, &fate))?;
         let has_wrong_tile = wrong.iter().any(|tile| Subject::of(tile) == subject);
         let agree = fate.caption.tone != Tone::Delivered || !has_wrong_tile;
@@ -83,25 +83,6 @@ fn has_later_subscriber(cx: &ViewContext, fate: &Fate) -> bool {
             !changes.any(|it| {
                 matches!(it.what, ChangeKind::Connected(_)) && it.at + SUBSCRIBING < fate.began
             })
-        })
-}
-
-/// Whether the message of a fate has ended only with sessions whose first SUBACK came after it was
-/// published. A client of the console may no longer be among the programs.
-fn has_ended_with_later_session(cx: &ViewContext, fate: &Fate) -> bool {
-    let ended = HopState::Lost(Loss::SessionEnded);
-    let Some(journey) = fate.journey.and_then(|key| cx.follower().journey(key)) else {
-        return false;
-    };
-    let mut hops = journey.hops.iter().filter(|hop| hop.state == ended);
-    fate.state.as_ref() == Some(&ended)
-        && hops.all(|hop| {
-            let first_suback = cx.entries.iter().find(|entry| {
-                let Event::Packet(event) = &entry.event else { return false };
-                matches!(event.packet(), Some(Packet::SubAck(_)))
-                    && event.connection.client.as_ref() == hop.to.session()
-            });
-            first_suback.is_some_and(|entry| entry.at > fate.began)
         })
 }
 

@@ -84,9 +84,9 @@ pub(super) struct Truth {
     /// What has reached a receiver before that.
     received_earlier: BTreeSet<Item>,
     /// The sessions of a broker at each time at which it has read a message.
-    pub read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
-    /// The sessions of each broker that computes, each time that it has accepted a message.
-    accepted: BTreeMap<HostName, Vec<SessionsAt>>,
+    read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
+    /// The same for each time at which a broker that computes has accepted a message that had waited.
+    accepted_late: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
     /// What was left of a broker's restored backlog when a client connected or subscribed there.
     in_backlog: BTreeSet<(ClientId, PayloadDigest)>,
     /// The most messages that such a backlog has had.
@@ -108,6 +108,9 @@ pub(super) struct Truth {
     remote_ends: BTreeMap<Content, BTreeSet<HostName>>,
     /// The brokers of which a step has erased a disk.
     erased: BTreeSet<HostName>,
+    /// What one machine of a pair had in its queues when a step erased the disk of the other. That
+    /// older state may return.
+    pub in_older_copy: BTreeSet<Item>,
     /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
     pub has_repeats: bool,
     /// Whether the two machines of a broker may have had different states.
@@ -152,6 +155,7 @@ impl Truth {
         self.received.clear();
         self.retained.clear();
         self.promised.clear();
+        self.in_older_copy.clear();
         self.client_ids.clear();
         self.subscribed.clear();
         self.clients = Clients::default();
@@ -214,7 +218,13 @@ impl Truth {
             self.has_repeats |= matches!(fault.kind, FaultKind::Repeat(_));
         }
         if let Some(PrivateStep::EraseDisk(board)) = command.private_step() {
-            self.erased.insert(broker_name(&self.system, &HostName::new(&board)));
+            let board = HostName::new(&board);
+            let broker = broker_name(&self.system, &board);
+            let at_partner = self.held.iter().filter(|held| {
+                held.broker != board && broker_name(&self.system, &held.broker) == broker
+            });
+            self.in_older_copy.extend(at_partner.map(|held| held.item.clone()));
+            self.erased.insert(broker);
         }
         self.may_have_lost_state |= !self.erased.is_empty() || self.has_pair_diverged;
     }
@@ -334,9 +344,12 @@ impl Truth {
                 self.last_read.insert(publish.payload.clone(), at);
                 self.read.entry((broker, publish.payload)).or_default().push((at, sessions));
             }
-            Sighting::Accepted { at, broker, sessions } => {
-                if self.computes() {
-                    self.accepted.entry(broker).or_default().push((at, sessions));
+            Sighting::Accepted { at, broker, payload, sessions } => {
+                // A will message has come without a PUBLISH.
+                if let Some(reads) = self.read.get(&(broker.clone(), payload.clone()))
+                    && reads.last().is_some_and(|(read_at, _)| *read_at < at)
+                {
+                    self.accepted_late.entry((broker, payload)).or_default().push((at, sessions));
                 }
             }
             Sighting::Answered { at, broker, connection, sessions, restored } => {
@@ -585,30 +598,19 @@ impl Truth {
             && self.may_end.contains(client)
     }
 
-    /// The sessions of a broker that computes, at each time at which it may have accepted a message
-    /// that has come at `came_at`.
-    pub(super) fn sessions_while_waiting(
-        &self,
-        broker: &HostName,
-        came_at: Duration,
-    ) -> impl Iterator<Item = &Vec<SessionStatus>> {
-        let wait = came_at..=came_at + self.backlog_time();
-        let accepted = self.accepted.get(broker).into_iter().flatten();
-        accepted.filter(move |(at, _)| wait.contains(at)).map(|(_, sessions)| sessions)
-    }
-
     /// When a broker has last read a message with this content; zero if none has.
     pub(super) fn last_read(&self, content: &Content) -> Duration {
         self.last_read.get(content).copied().unwrap_or_default()
     }
 
-    /// Each time that a machine of this broker has read a message, with its sessions then.
+    /// Each time that a machine of this broker has read a message, or has accepted it later, with its
+    /// sessions then.
     pub(super) fn reads_at(&self, broker: &HostName, content: &Content) -> Vec<&SessionsAt> {
         let machines = self.system.brokers().map(|(_, host, _)| &host.name);
         let machines = machines.filter(|machine| broker_name(&self.system, machine) == *broker);
-        let reads =
-            machines.filter_map(|machine| self.read.get(&(machine.clone(), content.clone())));
-        reads.flatten().collect()
+        let keys = machines.map(|machine| (machine.clone(), content.clone()));
+        let reads = keys.flat_map(|key| [self.read.get(&key), self.accepted_late.get(&key)]);
+        reads.flatten().flatten().collect()
     }
 
     /// Whether a broker has read another retained message on this topic after this one.
