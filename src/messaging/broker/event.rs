@@ -245,6 +245,9 @@ impl fmt::Display for Event {
                 };
                 write!(f, "{client} connected {session}")
             }
+            Self::Refused { client: Some(client), reason } if client.as_str().is_empty() => {
+                write!(f, "refused a client without an id: {reason}")
+            }
             Self::Refused { client: Some(client), reason } => {
                 write!(f, "refused {client}: {reason}")
             }

@@ -247,6 +247,8 @@ mod tests {
         );
         let refused = |client| E::Refused { client, reason: reason() };
         check_text(refused(None), "refused a connection: why", Level::Bad);
+        let without_id = refused(Some(ClientId::default()));
+        check_text(without_id, "refused a client without an id: why", Level::Bad);
         check_text(refused(Some(client.clone())), "refused c: why", Level::Bad);
         let disconnected = E::Disconnected { client: client.clone(), reason: reason() };
         check_text(disconnected, "c disconnected: why", Level::Warn);

@@ -17,8 +17,7 @@ use twinboard_execution::world::snapshot::{
 };
 use twinboard_messaging::cable::fault::{CutBefore, Delay, Drop, Hold};
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
-use twinboard_messaging::mqtt::BridgeRule;
-use twinboard_messaging::mqtt::{Packet, PacketKind};
+use twinboard_messaging::mqtt::{BridgeRule, Packet, PacketKind, QoS};
 
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::context::clock::Clock;
@@ -131,13 +130,15 @@ fn show_rules(ui: &mut Ui, cx: &ViewContext, host: &HostView, bridge: &BridgeVie
     }
 }
 
-/// What a rule of a bridge does: "sensors/card1 goes from Board 1 to Board 2 with QoS 2, exactly once".
+/// What a rule of a bridge does: "a goes from Board 1 to Board 2 with up to QoS 2 (exactly once)".
+/// A message that was published with a lower QoS keeps that.
 fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
     let [from, to] = part_text::topics(rule);
     let qos = rule.qos();
     let renamed = if from == to { String::new() } else { format!(" as {to}") };
+    let up_to = if qos > QoS::AtMostOnce { "up to " } else { "" };
     format!(
-        "{from} goes {}{renamed} with {qos}, {}",
+        "{from} goes {}{renamed} with {up_to}{qos} ({})",
         part_text::way(rule.direction(), ends),
         part_text::guarantee(qos)
     )
@@ -380,7 +381,6 @@ fn show_end_states(
 #[cfg(test)]
 mod tests {
     use twinboard_messaging::mqtt::Direction::{Both, In, Out};
-    use twinboard_messaging::mqtt::QoS;
 
     use super::*;
 
@@ -395,21 +395,21 @@ mod tests {
             In,
             QoS::ExactlyOnce,
             "",
-            "a goes from Board 1 to Board 2 with QoS 2, exactly once",
+            "a goes from Board 1 to Board 2 with up to QoS 2 (exactly once)",
         );
         check(
             "a",
             Out,
             QoS::AtLeastOnce,
             "x/",
-            "x/a goes from Board 2 to Board 1 as a with QoS 1, at least once",
+            "x/a goes from Board 2 to Board 1 as a with up to QoS 1 (at least once)",
         );
         check(
             "#",
             Both,
             QoS::AtMostOnce,
             "",
-            "# goes between Board 2 and Board 1 with QoS 0, at most once",
+            "# goes between Board 2 and Board 1 with QoS 0 (at most once)",
         );
     }
 
