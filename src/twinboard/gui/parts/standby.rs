@@ -1,6 +1,8 @@
 //! Puts into words the state of a primary and its [`standby`](twinboard_messaging::standby). Texts "in ever fewer
 //! words" run from the longest form to the shortest; a view picks what fits.
 
+use std::time::Duration;
+
 use twinboard_configuration::system::{CableName, System};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{BrokerView, CableState, CableView, HostView, RunState};
@@ -51,16 +53,21 @@ pub(crate) fn role(snapshot: &Snapshot, host: &HostView) -> Option<(Vec<String>,
 }
 
 /// How many messages a broker with `work_ms`, or its standby, has not cleared, in ever fewer words.
-pub(crate) fn backlog(snapshot: &Snapshot, host: &HostView) -> Vec<String> {
+/// It computes on each for a time between `least` and `most`.
+pub(crate) fn backlog(
+    snapshot: &Snapshot,
+    host: &HostView,
+    (least, most): (Duration, Duration),
+) -> Vec<String> {
     let Some(table) = snapshot.lab.topics.get(&host.name) else {
         return vec!["Computes nothing".to_owned()];
     };
     let held = format!("Holds {}", counted(table.backlog, "message"));
-    let purpose = match host.broker().and_then(role_now) {
-        Some(Role::Standby { .. }) => "for a takeover",
-        _ => "until cleared",
-    };
-    vec![format!("{held} {purpose}"), held]
+    if let Some(Role::Standby { .. }) = host.broker().and_then(role_now) {
+        return vec![format!("{held} for a takeover"), held];
+    }
+    let from = if least < most { format!("{}–", least.as_millis()) } else { String::new() };
+    vec![format!("Computes {from}{} ms, holds {}", most.as_millis(), table.backlog), held]
 }
 
 /// How many messages a standby holds or has dropped from text clients, which send plain lines

@@ -99,7 +99,7 @@ fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
     let app = TestApp::new(&lab.snapshot());
     let painted = app.painted();
     for text in [
-        "Holds 0 messages until cleared",
+        "Computes 50–150 ms, holds 0",
         "Holds 0 messages for a takeover",
         "text 8081",
         "copy, clear",
@@ -286,6 +286,15 @@ fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
     app.expect(&["Node 2's broker is down"]);
     app.click_all(&["Stop Node 5", "Stop Node 4"]);
     assert_eq!(up(&mut app), [true, false, true, false, false]);
+}
+
+#[test]
+fn the_header_calls_no_display_up_to_date_behind_a_stopped_node() {
+    let mut lab = SimLab::builtin("cluster");
+    lab.act("node2", Action::Stop);
+    lab.console("mosquitto_pub -p 1885 -t test/failover -m hello");
+    let app = TestApp::new(&lab.snapshot());
+    assert!(app.shows_part("missed") && !app.shows_part("p to date"), "{:?}", app.painted());
 }
 
 #[test]

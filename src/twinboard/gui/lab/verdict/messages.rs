@@ -7,12 +7,11 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::text::{capitalized, counted};
 
-use super::{Evidence, Verdict};
+use super::{Evidence, Verdict, brokers_down};
 use crate::gui::texts::event_text::Level;
-use crate::gui::texts::names;
+use crate::gui::texts::{account_text, names};
 
 const UP_TO_DATE: &str = "The displays are up to date";
-use crate::gui::texts::account_text;
 
 impl Verdict {
     /// `account` has the warnings that the user has not dismissed. `has_tiles` says that there are
@@ -23,7 +22,9 @@ impl Verdict {
         has_tiles: bool,
         pending: Option<Self>,
     ) -> Self {
-        if let Some(verdict) = Self::of_exceptions(snapshot, account, has_tiles) {
+        // While a broker is down, a display may be right only because nothing has changed.
+        let is_up_to_date = has_tiles && brokers_down(snapshot).is_empty();
+        if let Some(verdict) = Self::of_exceptions(snapshot, account, is_up_to_date) {
             return verdict;
         }
         if has_tiles && tallies(snapshot).next().is_none() {
@@ -63,7 +64,7 @@ impl Verdict {
         Self { text: format!("{}; subscribers got each new message once", self.text), ..self }
     }
 
-    fn of_exceptions(snapshot: &Snapshot, account: &Account, has_tiles: bool) -> Option<Self> {
+    fn of_exceptions(snapshot: &Snapshot, account: &Account, is_up_to_date: bool) -> Option<Self> {
         let counts = account.counts_text(&Outcome::WARNINGS)?;
         let statement = match account.exceptions(&Outcome::WARNINGS)[..] {
             [(subscriber, exception)] => {
@@ -72,11 +73,11 @@ impl Verdict {
             }
             _ => None,
         };
-        let summary = if has_tiles { format!("Up to date; {counts}") } else { counts.clone() };
+        let summary = if is_up_to_date { format!("Up to date; {counts}") } else { counts.clone() };
         let text = match statement {
-            Some(statement) if has_tiles => format!("{UP_TO_DATE}, but {statement}"),
+            Some(statement) if is_up_to_date => format!("{UP_TO_DATE}, but {statement}"),
             Some(statement) => capitalized(&statement),
-            None if has_tiles => format!("{UP_TO_DATE}; {counts}"),
+            None if is_up_to_date => format!("{UP_TO_DATE}; {counts}"),
             None => counts,
         };
         let short = match account.exceptions(&Outcome::WARNINGS)[..] {

@@ -352,14 +352,9 @@ impl Verdict {
         }
     }
 
-    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost. A spare
-    /// board may stay switched off.
+    /// Turns a good verdict into a warning while a broker is down, even if nothing is lost.
     fn unless_down(self, snapshot: &Snapshot) -> Self {
-        let down = snapshot.brokers().filter(|(host, broker)| {
-            broker.run != RunState::Running
-                && (host.power || !snapshot.system.is_spare(&broker.name))
-        });
-        let down: Vec<_> = down.map(|(_, broker)| &broker.name).collect();
+        let down = brokers_down(snapshot);
         let what = match down[..] {
             [] => return self,
             _ if matches!(self.level, Level::Warn | Level::Bad) => return self,
@@ -469,6 +464,14 @@ fn cut_bridges(snapshot: &Snapshot) -> Option<String> {
         (1, _) => Some("A bridge is cut".to_owned()),
         (count, _) => Some(format!("{count} bridges are cut")),
     }
+}
+
+/// The brokers that should run and do not. A spare board may stay switched off.
+fn brokers_down(snapshot: &Snapshot) -> Vec<&NodeName> {
+    let down = snapshot.brokers().filter(|(host, broker)| {
+        broker.run != RunState::Running && (host.power || !snapshot.system.is_spare(&broker.name))
+    });
+    down.map(|(_, broker)| &broker.name).collect()
 }
 
 /// Says that a node is frozen or that its board has no power, or else `usual`.

@@ -261,8 +261,8 @@ impl NodeCard {
             self.state = (texts[0].clone(), level);
             self.lines.push(Line::State(texts, level));
         }
-        if more.is_some_and(|more| more.core.work.is_some()) {
-            self.lines.push(Line::State(standby::backlog(snapshot, host), Level::Normal));
+        if let Some(work) = more.and_then(|more| more.core.work) {
+            self.lines.push(Line::State(standby::backlog(snapshot, host, work), Level::Normal));
         }
         if let Some(trouble) = host.disk_trouble() {
             self.state = (capitalized(trouble), Level::Bad);
