@@ -203,7 +203,24 @@ fn unhex(text: &str) -> Option<Bytes> {
 impl PacketEvent {
     /// Example: "PUBLISH 5 sensors/card1 QoS 2 retained {…}".
     pub fn describe(&self) -> String {
-        self.describe_with("persistent")
+        match self.refusal_text() {
+            Some(refusal) => format!("CONNACK {refusal}"),
+            None => self.describe_with("persistent"),
+        }
+    }
+
+    /// Why this CONNACK refuses a client, with the code that it has on the wire. Before MQTT 5, that
+    /// is a return code from 1 to 5. `None` for any other packet.
+    #[doc(hidden)]
+    pub fn refusal_text(&self) -> Option<String> {
+        let Packet::ConnAck(answer) = self.packet()? else { return None };
+        if !answer.reason.is_error() {
+            return None;
+        }
+        Some(match self.bytes[..] {
+            [_, _, _, code @ 1..=5] => format!("{} (return code {code})", answer.reason.name()),
+            _ => answer.reason.to_string(),
+        })
     }
 
     /// As [`Self::describe`], for a row of a window: with `summary` in place of the start of a

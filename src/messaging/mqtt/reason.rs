@@ -113,6 +113,14 @@ impl Reason {
         self as u8
     }
 
+    /// Its words, without its code.
+    #[doc(hidden)]
+    pub fn name(self) -> &'static str {
+        let known = NAMES.iter().find(|(reason, _)| *reason == self);
+        let (_, name) = known.expect("every reason has a name");
+        name
+    }
+
     /// Whether it is an error: 0x80 and above.
     pub fn is_error(self) -> bool {
         self.code() >= 0x80
@@ -121,9 +129,7 @@ impl Reason {
 
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let known = NAMES.iter().find(|(reason, _)| reason == self);
-        let (_, name) = known.expect("every reason has a name");
-        write!(f, "{name} ({:#04x})", self.code())
+        write!(f, "{} ({:#04x})", self.name(), self.code())
     }
 }
 

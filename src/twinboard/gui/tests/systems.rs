@@ -288,6 +288,19 @@ fn the_cluster_scales_as_its_readme_says_while_node_2_is_stopped() {
     assert_eq!(up(&mut app), [true, false, true, false, false]);
 }
 
+/// The codes are from table 3.1 of MQTT 3.1.1, and from section 3.2.2.2 of MQTT 5.0.
+#[test]
+fn a_refused_login_has_the_code_of_its_version_of_mqtt() {
+    for (version, code) in [("311", "return code 5"), ("5", "0x87")] {
+        let mut lab = SimLab::builtin("gateway");
+        lab.console(&format!("mosquitto_pub -p 1883 -V {version} -u web -P wrong -t orders -m 1"));
+        let mut app = TestApp::new(&lab.snapshot());
+        app.click("Packets");
+        let row = format!("CONNACK not authorized ({code})");
+        assert!(app.painted().contains(&row.as_str()), "{:?}", app.painted());
+    }
+}
+
 #[test]
 fn the_header_calls_no_display_up_to_date_behind_a_stopped_node() {
     let mut lab = SimLab::builtin("cluster");

@@ -31,9 +31,9 @@ impl<'a> Teller<'a> {
         let mut detail = None;
         let (tone, words) = match packet {
             Packet::Publish(publish) => return self.tell_publish(entry, event, publish),
-            Packet::ConnAck(answer) if answer.reason.is_error() => {
+            Packet::ConnAck(_) if let Some(refusal) = event.refusal_text() => {
                 let client = self.name(event.receiver());
-                let words = format!("CONNACK: {client} is refused, {}", answer.reason);
+                let words = format!("CONNACK: {client} is refused, {refusal}");
                 let caption = self.passage(event, Tone::Waits, words, false);
                 return self.add(caption.stops(Stop::Refused), None);
             }

@@ -15,7 +15,8 @@ const ID: &str = "Matches a packet with its acknowledgements. It belongs to the 
                   also after a reconnection.";
 
 /// All fields of a packet. `topic` is the full topic of a PUBLISH, which may carry only an alias.
-pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
+/// `refusal` is the reason of a CONNACK that refuses, with the code of its version of MQTT.
+pub(crate) fn of(packet: &Packet, topic: Option<&Topic>, refusal: Option<String>) -> Vec<Field> {
     let mut fields = vec![("Type", packet.name().to_owned(), purpose(packet))];
     let properties = match packet {
         Packet::Connect(connect) => {
@@ -27,9 +28,10 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>) -> Vec<Field> {
                 "The session is new.",
                 "The broker has kept the subscriptions and the queued messages.",
             ];
+            let (name, value, meaning) = reason(answer.reason);
             fields.extend([
                 flag("Session present", answer.session_present, meanings),
-                reason(answer.reason),
+                (name, refusal.unwrap_or(value), meaning),
             ]);
             &answer.properties
         }
@@ -319,7 +321,7 @@ mod tests {
             ]),
             ..Connect::unknown(ProtocolLevel::V5)
         };
-        let fields = of(&Packet::Connect(Box::new(connect)), None);
+        let fields = of(&Packet::Connect(Box::new(connect)), None, None);
         let values: Vec<_> =
             fields.iter().skip(5).map(|(name, value, _)| format!("{name} {value}")).collect();
         assert_eq!(

@@ -457,7 +457,8 @@ fn the_details_of_a_suback_have_its_answer_once() {
     let (event, packet) = packets
         .find(|(_, packet)| matches!(packet, Packet::SubAck(answers) if answers.reasons.len() > 2))
         .expect("a SUBACK");
-    let details = format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet, None));
+    let details =
+        format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet, None, None));
     assert_eq!(details.matches("granted QoS 2").count(), 1, "{details}");
 }
 
