@@ -52,10 +52,16 @@ impl Desk {
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     }
 
-    /// Starts the window manager with this command line, and waits until it manages the screen.
-    fn start_openbox(&self, line: &str) -> Job {
-        let manager = Job::start(self.command(line).stderr(Stdio::null()));
-        wait_until("openbox runs", || !self.output("xdotool get_num_desktops").is_empty());
+    /// Starts the window manager with this config file, or else its default one, and waits until it
+    /// manages the screen. The path must be absolute, because openbox changes to the home folder.
+    fn start_openbox(&self, settings: Option<&Path>) -> Job {
+        let mut command = self.command("openbox");
+        if let Some(settings) = settings {
+            command.arg("--config-file").arg(settings);
+        }
+        let manager = Job::start(command.stderr(Stdio::null()));
+        let desktops = || self.output("xdotool get_num_desktops").parse().unwrap_or(0);
+        wait_until("openbox runs", || desktops() > 0);
         manager
     }
 
@@ -162,7 +168,7 @@ fn card_2_restores_all_states_with_mosquitto() {
 fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
     in_own_network(|| {
         let desk = Desk::with_screen("1366x768x24");
-        let _manager = desk.start_openbox("openbox");
+        let _manager = desk.start_openbox(None);
         let start = || Job::start(desk.command("twinboard").stderr(Stdio::null()));
         let program = start();
         let find = |title: &str| format!("xdotool search --onlyvisible --name {title}");
@@ -213,8 +219,9 @@ fn the_lab_leaves_room_for_a_dock() {
     in_own_network(|| {
         let desk = Desk::with_screen("1366x768x24");
         let dock = "<openbox_config><margins><left>66</left></margins></openbox_config>";
-        std::fs::write(desk.folder.path().join("dock.xml"), dock).expect("a file");
-        let _manager = desk.start_openbox("openbox --config-file dock.xml");
+        let settings = desk.folder.path().join("openbox.xml");
+        std::fs::write(&settings, dock).expect("a file");
+        let _manager = desk.start_openbox(Some(&settings));
         let _program = Job::start(desk.command("twinboard").stderr(Stdio::null()));
         // Openbox adds 2 pixels to the width.
         let lab = "xdotool search --onlyvisible --name ^Twinboard getwindowgeometry";
