@@ -23,12 +23,17 @@ use crate::trace::connection::{Connection, Endpoint};
 
 /// The number of characters of a payload that are shown.
 const MAX_PAYLOAD_CHARS: usize = 24;
-/// What trace files call a persistent session. Saved runs have a digest of their trace, so this
-/// word cannot change.
-const STORED_PERSISTENT: &str = "kept";
 /// The words before the error of a malformed packet. A trace file has the error only after these
 /// words.
 const BEFORE_ERROR: &str = " cannot be decoded: ";
+
+/// Where the description of a packet goes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Wording {
+    Shown,
+    /// In a trace file. Saved runs have a digest of their trace, so these words cannot change.
+    Stored,
+}
 
 /// A packet that came to a cable.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -127,7 +132,7 @@ impl Serialize for PacketEvent {
             level: level.number(),
             bytes: hex(&self.bytes),
             topic: self.decoded.topic.clone(),
-            text: self.describe_with(STORED_PERSISTENT),
+            text: self.describe_with(Wording::Stored),
         };
         written.serialize(serializer)
     }
@@ -203,10 +208,7 @@ fn unhex(text: &str) -> Option<Bytes> {
 impl PacketEvent {
     /// Example: "PUBLISH 5 sensors/card1 QoS 2 retained {…}".
     pub fn describe(&self) -> String {
-        match self.refusal_text() {
-            Some(refusal) => format!("CONNACK {refusal}"),
-            None => self.describe_with("persistent"),
-        }
+        self.describe_with(Wording::Shown)
     }
 
     /// Why this CONNACK refuses a client, with the code that it has on the wire. Before MQTT 5, that
@@ -243,8 +245,7 @@ impl PacketEvent {
         visible(words.trim_end())
     }
 
-    /// `persistent` is the word for a persistent session.
-    fn describe_with(&self, persistent: &str) -> String {
+    fn describe_with(&self, wording: Wording) -> String {
         let packet = match &self.decoded.packet {
             Ok(packet) => packet,
             Err(error) => {
@@ -258,12 +259,17 @@ impl PacketEvent {
         };
         let mut words = packet.name().to_owned();
         match packet {
-            Packet::Connect(connect) => write_connect(&mut words, connect, persistent),
+            Packet::Connect(connect) => write_connect(&mut words, connect, wording),
             Packet::ConnAck(answer) => {
                 if answer.session_present {
                     words += " session present";
                 }
-                write_reason(&mut words, answer.reason);
+                match self.refusal_text() {
+                    Some(refusal) if wording == Wording::Shown => {
+                        add(&mut words, format_args!("{refusal}"));
+                    }
+                    _ => write_reason(&mut words, answer.reason),
+                }
             }
             Packet::Publish(publish) => {
                 self.write_publish(&mut words, publish, &payload_preview(&publish.payload));
@@ -319,7 +325,8 @@ impl PacketEvent {
     }
 }
 
-fn write_connect(words: &mut String, connect: &Connect, persistent: &str) {
+fn write_connect(words: &mut String, connect: &Connect, wording: Wording) {
+    let persistent = if wording == Wording::Stored { "kept" } else { "persistent" };
     let Connect { client_id, level, bridge, clean_start, keep_alive_s, .. } = connect;
     let client = if client_id.as_str().is_empty() { "(no id)" } else { client_id.as_str() };
     add(words, format_args!("{client}, MQTT {}", level.as_str()));

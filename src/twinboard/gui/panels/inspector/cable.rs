@@ -131,7 +131,7 @@ fn show_rules(ui: &mut Ui, cx: &ViewContext, host: &HostView, bridge: &BridgeVie
 }
 
 /// What a rule of a bridge does: "a goes from Board 1 to Board 2 with up to QoS 2 (exactly once)".
-/// A message that was published with a lower QoS keeps that.
+/// A message that was published with a lower QoS keeps that, unless `upgrade_outgoing_qos` is set.
 fn sentence(rule: &BridgeRule, ends: [&str; 2]) -> String {
     let [from, to] = part_text::topics(rule);
     let qos = rule.qos();

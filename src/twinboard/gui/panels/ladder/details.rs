@@ -65,8 +65,7 @@ pub(super) fn show(
             ui.add(Label::new(WILL).wrap());
         }
         if let Event::Packet(event) = &entry.event {
-            let of_packet = |packet| fields::of(packet, event.topic(), event.refusal_text());
-            for field in event.packet().map_or_default(of_packet) {
+            for field in fields::of(event) {
                 show_field(ui, field);
             }
             let ms = entry.at.saturating_sub(event.received_at).as_secs_f64() * 1_000.0;

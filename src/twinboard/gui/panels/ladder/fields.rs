@@ -1,7 +1,7 @@
 //! Lists the fields of the packet that is selected in the *Packets* tab, each with a sentence that
 //! explains it to a learner. This file draws nothing.
 
-use twinboard_execution::trace::answers_text;
+use twinboard_execution::trace::{PacketEvent, answers_text};
 use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish, Subscribe};
 use twinboard_messaging::mqtt::{Packet, Property, QoS, Reason, Topic};
 use twinboard_messaging::program::fence::is_fence;
@@ -14,9 +14,9 @@ pub(crate) type Field = (&'static str, String, &'static str);
 const ID: &str = "Matches a packet with its acknowledgements. It belongs to the session, \
                   also after a reconnection.";
 
-/// All fields of a packet. `topic` is the full topic of a PUBLISH, which may carry only an alias.
-/// `refusal` is the reason of a CONNACK that refuses, with the code of its version of MQTT.
-pub(crate) fn of(packet: &Packet, topic: Option<&Topic>, refusal: Option<String>) -> Vec<Field> {
+/// All fields of a packet; none if it cannot be decoded.
+pub(crate) fn of(event: &PacketEvent) -> Vec<Field> {
+    let Some(packet) = event.packet() else { return Vec::new() };
     let mut fields = vec![("Type", packet.name().to_owned(), purpose(packet))];
     let properties = match packet {
         Packet::Connect(connect) => {
@@ -31,12 +31,13 @@ pub(crate) fn of(packet: &Packet, topic: Option<&Topic>, refusal: Option<String>
             let (name, value, meaning) = reason(answer.reason);
             fields.extend([
                 flag("Session present", answer.session_present, meanings),
-                (name, refusal.unwrap_or(value), meaning),
+                (name, event.refusal_text().unwrap_or(value), meaning),
             ]);
             &answer.properties
         }
         Packet::Publish(publish) => {
-            fields.extend(of_publish(publish, topic.unwrap_or(&publish.topic)));
+            // The packet may have only an alias for its topic.
+            fields.extend(of_publish(publish, event.topic().unwrap_or(&publish.topic)));
             &publish.properties
         }
         Packet::PubAck(ack) | Packet::PubRec(ack) | Packet::PubRel(ack) | Packet::PubComp(ack) => {
@@ -301,32 +302,5 @@ fn property(property: Property<'_>) -> Field {
         P::SubscriptionIdentifierAvailable(value) => field("Subscription ids", &value, offered),
         P::SharedSubscriptionAvailable(value) => field("Shared subscriptions", &value, offered),
         P::UserProperty(name, value) => ("User property", format!("{name}: {value}"), "Free text."),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use twinboard_messaging::mqtt::Properties;
-
-    use super::*;
-
-    #[test]
-    fn a_connect_has_its_fields_and_no_secret() {
-        let connect = Connect {
-            username: Some("ann".to_owned()),
-            password: Some("secret".into()),
-            properties: Properties::of(&[
-                Property::SessionExpiryInterval(60),
-                Property::AuthenticationData(b"secret"),
-            ]),
-            ..Connect::unknown(ProtocolLevel::V5)
-        };
-        let fields = of(&Packet::Connect(Box::new(connect)), None, None);
-        let values: Vec<_> =
-            fields.iter().skip(5).map(|(name, value, _)| format!("{name} {value}")).collect();
-        assert_eq!(
-            values,
-            ["User name ann", "Password (hidden)", "Session expiry 60", "Login data (hidden)"]
-        );
     }
 }

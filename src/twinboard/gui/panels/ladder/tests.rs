@@ -14,8 +14,10 @@ use twinboard_configuration::system::{CableName, HostName, NodeName};
 use twinboard_execution::trace::{CableEnds, ObservedPacket, PacketOutcome, TraceBuilder};
 use twinboard_messaging::broker;
 use twinboard_messaging::cable::{CableCommand, Direction};
-use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
-use twinboard_messaging::mqtt::{ClientId, Packet, PacketId, Properties, QoS, Topic, codec};
+use twinboard_messaging::mqtt::packet::{ConnAck, Connect, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{
+    ClientId, Packet, PacketId, Properties, Property, QoS, Reason, Topic, codec,
+};
 
 use super::details::heading;
 use super::*;
@@ -447,18 +449,73 @@ fn rows_say_what_their_messages_say_and_never_overlap() {
     }
 }
 
+/// The fields of the last of these packets of a connection, each as its name and its value.
+fn fields_of_last(level: ProtocolLevel, packets: &[(Direction, Packet)]) -> Vec<String> {
+    let mut builder = TestTrace::new().builder;
+    let mut last = Vec::new();
+    for (direction, packet) in packets {
+        let mut bytes = BytesMut::new();
+        codec::write(packet, level, &mut bytes);
+        let observed = ObservedPacket::arrived(*direction, Duration::ZERO, bytes.freeze());
+        if let Some(Event::Packet(event)) = builder.packet(CARD, observed) {
+            last = fields::of(&event);
+        }
+    }
+    last.iter().map(|(name, value, _)| format!("{name} {value}")).collect()
+}
+
+#[test]
+fn a_connect_has_its_fields_and_no_secret() {
+    let connect = Connect {
+        username: Some("ann".to_owned()),
+        password: Some("secret".into()),
+        properties: Properties::of(&[
+            Property::SessionExpiryInterval(60),
+            Property::AuthenticationMethod("plain"),
+            Property::AuthenticationData(b"secret"),
+        ]),
+        ..Connect::unknown(ProtocolLevel::V5)
+    };
+    let fields = fields_of_last(ProtocolLevel::V5, &[(Out, Packet::Connect(Box::new(connect)))]);
+    assert_eq!(
+        fields[5..],
+        [
+            "User name ann",
+            "Password (hidden)",
+            "Session expiry 60",
+            "Login method plain",
+            "Login data (hidden)"
+        ]
+    );
+}
+
+/// The codes are from table 3.1 of MQTT 3.1.1, and from section 3.2.2.2 of MQTT 5.0.
+#[test]
+fn the_details_of_a_refusal_have_the_code_of_its_version_of_mqtt() {
+    for (level, code) in [(ProtocolLevel::V311, "return code 5"), (ProtocolLevel::V5, "0x87")] {
+        let connect = Packet::Connect(Box::new(Connect::unknown(level)));
+        let refusal = Packet::ConnAck(ConnAck {
+            session_present: false,
+            reason: Reason::NotAuthorized,
+            properties: Properties::NONE,
+        });
+        let fields = fields_of_last(level, &[(Out, connect), (In, refusal)]);
+        let reason = format!("Reason not authorized ({code})");
+        assert_eq!(fields, ["Type CONNACK", "Session present 0", &reason]);
+    }
+}
+
 #[test]
 fn the_details_of_a_suback_have_its_answer_once() {
     let snapshot = SimLab::builtin("dual-board").snapshot();
     let mut packets = snapshot.entries.iter().filter_map(|entry| match &entry.event {
-        Event::Packet(packet) => Some((&entry.event, packet.packet()?)),
+        Event::Packet(packet) => Some((&entry.event, packet)),
         _ => None,
     });
     let (event, packet) = packets
-        .find(|(_, packet)| matches!(packet, Packet::SubAck(answers) if answers.reasons.len() > 2))
+        .find(|(_, packet)| matches!(packet.packet(), Some(Packet::SubAck(it)) if it.reasons.len() > 2))
         .expect("a SUBACK");
-    let details =
-        format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet, None, None));
+    let details = format!("{} {:?}", heading(&snapshot.system, event), fields::of(packet));
     assert_eq!(details.matches("granted QoS 2").count(), 1, "{details}");
 }
 
