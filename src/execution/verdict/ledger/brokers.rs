@@ -35,6 +35,8 @@ pub(super) struct Brokers {
     unused_sessions: BTreeSet<SessionKey>,
     /// The last two wills of each client, the newer one first. A takeover publishes the older one.
     wills: BTreeMap<SessionKey, Vec<Content>>,
+    /// The sessions that had a will before the trace began. Its payload is unknown.
+    with_restored_will: BTreeSet<SessionKey>,
 }
 
 fn index_of(broker: &BrokerState) -> FilterIndex<ClientId> {
@@ -152,19 +154,20 @@ impl Brokers {
         wills.insert(0, will);
     }
 
-    /// Notes that a session has a will from before the trace. Its payload is unknown, so it must not
-    /// be taken for the will of a client without an id.
     pub(super) fn add_restored_will_of(&mut self, owner: &SessionKey) {
-        self.wills.entry(owner.clone()).or_default();
+        self.with_restored_will.insert(owner.clone());
     }
 
     /// The wills that a broker may publish for a client, which may have got its id from the broker.
     pub(super) fn wills_of(&self, owner: &SessionKey) -> &[Content] {
-        let without_id = || {
-            self.wills
-                .get(&SessionKey { broker: owner.broker.clone(), client: ClientId::default() })
-        };
-        self.wills.get(owner).or_else(without_id).map_or(&[], Vec::as_slice)
+        if let Some(wills) = self.wills.get(owner) {
+            return wills;
+        }
+        if self.with_restored_will.contains(owner) {
+            return &[];
+        }
+        let without_id = SessionKey { broker: owner.broker.clone(), client: ClientId::default() };
+        self.wills.get(&without_id).map_or(&[], Vec::as_slice)
     }
 
     /// A broker has ended a connection without reading a DISCONNECT, which its cable may show all
