@@ -67,7 +67,8 @@ pub(crate) fn backlog(
         return vec![format!("{held} for a takeover"), held];
     }
     let from = if least < most { format!("{}–", least.as_millis()) } else { String::new() };
-    vec![format!("Computes {from}{} ms, holds {}", most.as_millis(), table.backlog), held]
+    let time = format!("{from}{} ms", most.as_millis());
+    vec![format!("{held}, computes {time} each"), format!("{held}, {time} each"), held]
 }
 
 /// How many messages a standby holds or has dropped from text clients, which send plain lines

@@ -57,7 +57,8 @@ fn a_clean_bridge_leaves_the_displays_right_and_two_clicks_missed() {
         "had a clean session",
     ]);
     let painted = app.painted();
-    assert!(painted.iter().any(|it| it.contains("p to date") && it.contains('2')), "{painted:?}");
+    let is_header = |text: &&str| text.to_lowercase().contains("up to date") && text.contains('2');
+    assert!(painted.iter().any(is_header), "{painted:?}");
     assert!(painted.contains(&"2 missed"), "a narrow box has the short text: {painted:?}");
     let mut wide = TestApp::sized(&lab.snapshot(), vec2(1920.0, 1080.0));
     wide.frames(30);

@@ -99,7 +99,7 @@ fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
     let app = TestApp::new(&lab.snapshot());
     let painted = app.painted();
     for text in [
-        "Computes 50–150 ms, holds 0",
+        "Holds 0 messages, 50–150 ms each",
         "Holds 0 messages for a takeover",
         "text 8081",
         "copy, clear",
@@ -156,6 +156,18 @@ fn a_message_of_a_readme_shows_at_its_subscribers_and_is_no_mistake() {
         let shown = painted.iter().filter(|it| it.starts_with(&format!("{topic}: {payload}")));
         assert_eq!(shown.count(), subscribers, "{system}: {painted:?}");
         assert!(!app.shows_part("mistake"), "{system}");
+    }
+}
+
+#[test]
+fn a_wide_map_says_how_long_a_broker_computes() {
+    for (option, time) in [("work_ms 50 150", "50–150 ms"), ("work_ms 80", "80 ms")] {
+        let mut lab =
+            SimLab::of(&account::changed("primary-backup", &[("work_ms 50 150", option)]));
+        lab.act("sensor", Action::Stop);
+        let app = TestApp::sized(&lab.snapshot(), WINDOW);
+        let line = format!("Holds 0 messages, computes {time} each");
+        assert!(app.painted().contains(&line.as_str()), "{:?}", app.painted());
     }
 }
 
@@ -307,7 +319,8 @@ fn the_header_calls_no_display_up_to_date_behind_a_stopped_node() {
     lab.act("node2", Action::Stop);
     lab.console("mosquitto_pub -p 1885 -t test/failover -m hello");
     let app = TestApp::new(&lab.snapshot());
-    assert!(app.shows_part("missed") && !app.shows_part("p to date"), "{:?}", app.painted());
+    let is_called_up_to_date = app.shows_part("up to date") || app.shows_part("Up to date");
+    assert!(app.shows_part("missed") && !is_called_up_to_date, "{:?}", app.painted());
 }
 
 #[test]
