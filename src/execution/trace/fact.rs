@@ -80,7 +80,7 @@ pub enum Fact {
         connection: u64,
     },
     /// The next entry is a PUBLISH that has passed its cable, but whose receiver has closed the
-    /// connection.
+    /// connection, or closes it without reading further messages.
     ReceiverClosed,
     /// A PUBLISH that a broker has sent to a balancer has also reached the client.
     Forwarded {

@@ -178,6 +178,12 @@ impl Session {
         )
     }
 
+    /// Whether it is a `mosquitto_sub` that is about to end, and leaves further messages unacknowledged.
+    #[doc(hidden)]
+    pub fn ignores_messages(&self) -> bool {
+        self.progress.as_ref().is_some_and(SubscriberProgress::has_enough)
+    }
+
     /// Whether nothing waits to be sent or acknowledged.
     pub fn is_done(&self) -> bool {
         self.todo.is_empty() && self.in_flight.is_empty()
@@ -300,12 +306,7 @@ impl Session {
                 self.broker_window = window.map_or(usize::MAX, usize::from);
                 self.accepted(answer.session_present)
             }
-            // The real `mosquitto_sub` would have ended, so the message stays unacknowledged.
-            Packet::Publish(_)
-                if self.progress.as_ref().is_some_and(SubscriberProgress::has_enough) =>
-            {
-                Vec::new()
-            }
+            Packet::Publish(_) if self.ignores_messages() => Vec::new(),
             Packet::Publish(publish) => self.receive(publish),
             // A refusal: it publishes again on the next connection.
             Packet::PubAck(ack) | Packet::PubRec(ack)

@@ -108,10 +108,12 @@ impl Sim {
     /// Records a packet, and what its cable has done with it.
     pub(super) fn record_observed(&mut self, connection: u64, packet: ObservedPacket) {
         let Some(recorded) = &mut self.record else { return };
-        let is_receiver_closed = self
-            .connections
-            .get(connection)
-            .is_some_and(|open| open.is_closed_towards(packet.direction));
+        let is_receiver_closed = self.connections.get(connection).is_some_and(|open| {
+            let is_ending = packet.direction == Direction::In
+                && matches!(open.dialer, ConnectionEnd::Client(client)
+                    if self.clients[client.0].session.ignores_messages());
+            is_ending || open.is_closed_towards(packet.direction)
+        });
         let Some(event) = recorded.record.trace_builder.packet(connection, packet) else { return };
         if is_receiver_closed && event.is_arrived_publish() {
             self.record_event(Fact::ReceiverClosed.into());

@@ -390,13 +390,35 @@ fn a_retained_copy_that_is_repeated_on_each_connection_is_no_duplicate() {
 }
 
 #[test]
+fn a_subscriber_that_ends_at_its_suback_gets_nothing_from_its_queue() {
+    for options in ["-q 1", "-q 2", "-q 1 -V 5 -x 600"] {
+        let subscribe = |end| {
+            format!("console = 'mosquitto_sub -h board1 -t other -i guest -c {options} {end}'")
+        };
+        let publish = "console = 'mosquitto_pub -h board1 -t other -q 2 -m m1'";
+        let steps = [&subscribe("-E"), publish, &subscribe("-E"), &subscribe("-C 1")];
+        let outcomes = |steps| {
+            let cx = ViewContext::new(Arc::new(play("dual-board", steps).world.snapshot()));
+            let exceptions = cx.lab.account.exceptions(&Outcome::ALL);
+            exceptions.iter().map(|(_, it)| it.outcome()).collect::<Vec<_>>()
+        };
+        assert_eq!(outcomes(&steps[..3]), [Outcome::OnItsWay], "{options}");
+        assert_eq!(outcomes(&steps), [], "{options}");
+    }
+}
+
+#[test]
 fn a_label_calls_a_message_lost_only_if_the_account_counts_the_miss() {
     let visit = "console = 'mosquitto_sub -h primary -t topicC -q 1 -i guest -c -E'";
+    let other = "console = 'mosquitto_sub -h primary -t topicC -q 1 -i other -c -E'";
     let stop = "stop = { program = 'sensor' }";
     let end = "end_session = { board = 'primary', client = 'guest' }";
     for (steps, tone, is_missed) in [
         (&[visit, stop][..], Tone::Waits, false),
         (&[visit, stop, end], Tone::Ends, false),
+        // The label is about the client for which the message is still queued.
+        (&[visit, other, stop, end], Tone::Waits, false),
+        (&[other, visit, stop, end], Tone::Waits, false),
         // The client has come back, so its gap counts.
         (&[visit, stop, end, visit], Tone::Lost, true),
     ] {
