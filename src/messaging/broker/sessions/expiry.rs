@@ -57,10 +57,7 @@ impl Broker {
         let session = &mut self.sessions[key];
         session.timer_at = None;
         if session.ends_at.is_some_and(|at| at <= self.now) {
-            let client = session.client.clone();
-            self.end_expired_session(key);
-            self.counters.expired += 1;
-            return self.emit_event(Event::SessionExpired { client });
+            return self.expire_session(key);
         }
         let due = session.will.as_ref().and_then(|will| will.stored.due);
         if due.is_some_and(|at| at <= self.now) {
@@ -74,9 +71,16 @@ impl Broker {
         self.unblock_closed(client);
         let found = self.sessions.find(client);
         if let Some(key) = found.filter(|key| self.sessions[*key].conn.is_none()) {
-            self.sessions[key].ends_at = Some(self.now);
-            self.session_timer_due(key);
+            self.expire_session(key);
         }
+    }
+
+    /// Ends a session, and reports that as its expiry.
+    fn expire_session(&mut self, key: SessionKey) {
+        let client = self.sessions[key].client.clone();
+        self.end_expired_session(key);
+        self.counters.expired += 1;
+        self.emit_event(Event::SessionExpired { client });
     }
 
     /// Removes a session whose time is over. If it belonged to another node of the cluster, that

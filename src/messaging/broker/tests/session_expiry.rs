@@ -108,6 +108,27 @@ fn expired_session_is_deleted_with_its_messages_and_subscriptions() {
 }
 
 #[test]
+fn a_session_that_a_command_has_ended_leaves_no_timer() {
+    for (is_restarted, comes_back) in [(false, false), (true, false), (false, true), (true, true)] {
+        let mut bench = TestBench::new();
+        let conn = bench.connect5("b", CLEAN, &[session_expiry(10)]);
+        bench.cut(conn);
+        if is_restarted {
+            bench.power_off_for(secs(1));
+        }
+        bench.input(Input::EndSession { client: ClientId::new("b") });
+        if comes_back {
+            let conn = bench.connect5("b", CLEAN, &[session_expiry(100)]);
+            bench.cut(conn);
+        }
+        bench.wait(secs(20));
+        let expired = Event::SessionExpired { client: ClientId::new("b") };
+        assert_eq!(bench.events.iter().filter(|event| **event == expired).count(), 1);
+        assert_eq!(bench.has_session("b", 0), comes_back);
+    }
+}
+
+#[test]
 fn disconnect_can_change_the_interval() {
     let check = |before: u32, after: Option<u32>, seconds: u64, expected: bool| {
         for restart in [false, true] {
