@@ -14,7 +14,7 @@ use twinboard_messaging::program::{Origin, SensorName, SensorState};
 use super::scene::{self, Caption, Tone};
 use super::way::{Position, Way, next_message};
 use crate::trace::{Endpoint, Event, names};
-use crate::verdict::journey::{self, HopState, Journey, JourneyKey};
+use crate::verdict::journey::{self, HopState, Journey, JourneyKey, Receiver};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::advice::is_resent_by_mosquitto;
@@ -59,14 +59,18 @@ pub struct Fate {
     /// The state of the hop that the caption describes. None if no hop explains it, as when a
     /// program is the cause.
     pub state: Option<HopState>,
+    /// The message and the receiver of that hop, if it has not arrived. The message may be one with
+    /// which a viewer passes the change on.
+    pub stop: Option<(JourneyKey, Receiver)>,
     /// The message that carries the change; none before that is published.
     pub journey: Option<JourneyKey>,
 }
 
 impl Fate {
-    fn new(way: &Way<'_>, subject: String, Position { caption, since, state }: Position) -> Self {
+    fn new(way: &Way<'_>, subject: String, position: Position) -> Self {
+        let Position { caption, since, state, stop } = position;
         let journey = way.journeys.first().map(|journey| journey.key);
-        Self { subject, caption, began: way.began, since, state, journey }
+        Self { subject, caption, began: way.began, since, state, stop, journey }
     }
 
     /// None if the trace has nothing about the subject. `tiles` are those of the follower's
@@ -207,7 +211,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
                 .because(format!("{name} has restarted, and waits for its broker."))
         };
         caption.is_of_switch = is_unretained_by_choice(snapshot, tile, snapshot.now);
-        return Some(Position { caption, since: shown_at, state: None });
+        return Some(Position::new(caption, shown_at));
     };
     if at < shown_at {
         return None;
@@ -238,7 +242,7 @@ fn overwritten(way: &Way<'_>, tile: &Tile<'_>, change: &Change) -> Option<Positi
         }
         caption.because(why)
     };
-    Some(Position { caption, since: at, state: None })
+    Some(Position::new(caption, at))
 }
 
 /// Whether the message of another client has replaced the last state of a tile's sensor.
@@ -292,7 +296,7 @@ fn ignored(way: &Way<'_>, viewer: &ProgramView) -> Option<Position> {
     let name = names::part(&way.follower.snapshot.system, viewer.name.as_str());
     let caption = Caption::at(&viewer.name, Tone::Ends, format!(": ignored by {name}"))
         .because(format!("It cannot use the payload on {}: {}.", last.topic, last.reason));
-    Some(Position { caption, since: last.at, state: None })
+    Some(Position::new(caption, last.at))
 }
 
 /// The fate of the last message that a program has published.

@@ -5,6 +5,8 @@
 //! `card1_monitor` on board 1, which publishes `sensors/card1`. Board 2 fetches that with the rule
 //! `sensors/card1 in 2`, for its own monitor and the display.
 
+use std::collections::BTreeMap;
+
 use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::command::to_command;
@@ -138,6 +140,17 @@ fn a_click_ends_at_the_hop_that_stops_it_also_if_only_packets_show_that() {
         let inferred = fate(&without_events(snapshot), &sensor_2());
         assert_eq!((inferred.state, inferred.caption), (told.state, told.caption), "{title}");
     }
+}
+
+#[test]
+fn a_click_waits_behind_a_lost_packet_if_its_qos_lets_it_be_sent_again() {
+    let tones: BTreeMap<_, _> = clicks()
+        .into_iter()
+        .map(|(title, snapshot, _)| (title, fate(&snapshot, &sensor_2()).caption.tone))
+        .collect();
+    assert_eq!(tones["a dropped packet"], Tone::Waits);
+    assert_eq!(tones["a silent cut"], Tone::Waits);
+    assert_eq!(tones["QoS 0, and a dropped packet"], Tone::Lost);
 }
 
 #[test]

@@ -44,6 +44,15 @@ pub(super) struct Position {
     pub since: Duration,
     /// The state of the hop that the caption describes, if there is such a hop.
     pub state: Option<HopState>,
+    /// The message and the receiver of that hop, if it has not arrived.
+    pub stop: Option<(JourneyKey, Receiver)>,
+}
+
+impl Position {
+    /// A position that no hop describes.
+    pub(super) fn new(caption: Caption, since: Duration) -> Self {
+        Self { caption, since, state: None, stop: None }
+    }
 }
 
 /// The first message that a program has published with the entry `first` or later, and that `fits`.
@@ -172,7 +181,7 @@ impl<'a> Way<'a> {
             return None;
         };
         let caption = Caption::at(journey.visit_of(hop)?.broker.name(), tone, format!(": {words}"));
-        Some(Position { caption, since: hop.arrived_at()?, state: None })
+        Some(Position::new(caption, hop.arrived_at()?))
     }
 
     fn names(&self, programs: &[&ProgramView]) -> Vec<String> {
@@ -203,7 +212,7 @@ impl<'a> Way<'a> {
         };
         let place = viewers.last().map_or("", |viewer| viewer.name.as_str());
         let caption = Caption::at(place, Tone::Delivered, format!(": {}", text::delivered(&names)));
-        Position { caption: caption.because(why), since: at, state: Some(HopState::Delivered) }
+        Position { state: Some(HopState::Delivered), ..Position::new(caption.because(why), at) }
     }
 
     /// Why the change has not reached `viewer`, or, without one, anybody.
@@ -218,7 +227,7 @@ impl<'a> Way<'a> {
             {
                 self.prefix_is_gone(journey, viewer)
             }
-            Some((journey, hop)) if self.is_uncounted(hop) => {
+            Some((journey, hop)) if self.has_ended_without_miss(hop) => {
                 let system = &self.snapshot().system;
                 let name = text::receiver(&hop.to, system);
                 let words = format!(": not delivered to {name}, whose session has ended");
@@ -227,7 +236,13 @@ impl<'a> Way<'a> {
                     .because("That does not count as a missed message.")
             }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
-                Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)
+                let mut caption =
+                    Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system);
+                // A scene shows the loss of the packet, but this caption is about the message.
+                if hop.state.waits_behind_lost_packet() {
+                    caption.tone = Tone::Waits;
+                }
+                caption
             }
             _ => self.renamed_away(viewer).unwrap_or_else(|| self.under_way(viewer)),
         };
@@ -236,12 +251,13 @@ impl<'a> Way<'a> {
             caption,
             since: since.unwrap_or(last),
             state: stop.map(|(_, hop)| hop.state.clone()),
+            stop: stop.map(|(journey, hop)| (journey.key, hop.to.clone())),
         }
     }
 
     /// Whether a hop has ended with the session of a client for which the account does not count the
     /// message, for example because the client has not come back.
-    fn is_uncounted(&self, hop: &Hop) -> bool {
+    fn has_ended_without_miss(&self, hop: &Hop) -> bool {
         let Receiver::Client { id, .. } = &hop.to else { return false };
         hop.state == HopState::Lost(Loss::SessionEnded)
             && self.all_exceptions().all(|(subscriber, _)| subscriber.session.client != *id)
@@ -302,7 +318,7 @@ impl<'a> Way<'a> {
         let ranked = stops.filter_map(|(journey, hop)| {
             let distance =
                 viewer.map_or(Some(0), |viewer| self.distance(journey, hop, viewer, &distances))?;
-            let rank = (distance, self.is_uncounted(hop), cause_rank(journey, hop));
+            let rank = (distance, self.has_ended_without_miss(hop), cause_rank(journey, hop));
             Some((rank, (journey, hop)))
         });
         Some(ranked.min_by_key(|(rank, _)| *rank)?.1)

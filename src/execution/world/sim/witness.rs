@@ -47,6 +47,8 @@ pub enum Sighting {
     Read { at: Duration, broker: HostName, publish: Publish, sessions: Vec<SessionStatus> },
     /// A broker that computes accepts a message, which it may have read long ago, with these sessions.
     Accepted { at: Duration, broker: HostName, payload: Bytes, sessions: Vec<SessionStatus> },
+    /// A client loses its connection to a broker that has not computed these payloads yet.
+    Left { client: ClientId, uncomputed: Vec<Bytes> },
     /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
     Answered {
         at: Duration,
@@ -151,7 +153,7 @@ impl Sim {
     }
 
     /// Notes the sessions of a broker at the moment when it accepts a message, or answers a CONNECT
-    /// or a SUBSCRIBE.
+    /// or a SUBSCRIBE, and its backlog when it loses a client.
     pub(super) fn witness_output(&mut self, node: NodeNumber, output: &Output) {
         if self.sightings.is_none() {
             return;
@@ -161,6 +163,11 @@ impl Sim {
             Output::Send { conn, packet: Packet::SubAck(_) } => conn,
             Output::Event(Event::Published { message, .. }) => {
                 return self.witness_acceptance(node, *message);
+            }
+            Output::Event(Event::Disconnected { client, .. }) => {
+                let waiting = self.broker(node).into_iter().flat_map(Broker::uncomputed);
+                let uncomputed = waiting.map(|(_, payload)| payload.clone()).collect();
+                return self.witness(Sighting::Left { client: client.clone(), uncomputed });
             }
             _ => return,
         };
@@ -181,7 +188,8 @@ impl Sim {
 
     fn witness_acceptance(&mut self, node: NodeNumber, message: MessageId) {
         let Some(broker) = self.broker(node) else { return };
-        let Some(payload) = broker.payload_in_backlog(message).cloned() else { return };
+        let Some((_, payload)) = broker.uncomputed().find(|(id, _)| *id == message) else { return };
+        let payload = payload.clone();
         let sessions = broker.status().sessions;
         let broker = self.nodes[node.0].name.clone();
         self.witness(Sighting::Accepted { at: self.now, broker, payload, sessions });

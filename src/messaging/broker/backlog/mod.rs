@@ -56,11 +56,22 @@ impl Broker {
         self.backlog.add(numbered, &mut self.commits);
     }
 
-    /// For tests: the payload of a message that is not computed yet.
+    /// For tests: the messages that are not computed yet, each with its payload.
     #[doc(hidden)]
-    pub fn payload_in_backlog(&self, id: MessageId) -> Option<&Bytes> {
-        let numbered = self.backlog.waiting().find(|numbered| numbered.id == id)?;
-        Some(&numbered.message.payload)
+    pub fn uncomputed(&self) -> impl Iterator<Item = (MessageId, &Bytes)> {
+        self.backlog.waiting().map(|numbered| (numbered.id, &numbered.message.payload))
+    }
+
+    /// The messages that a persistent session misses if its connection ends now, because they have
+    /// QoS 0 and are not computed yet. The end of the whole broker is a cause of its own.
+    pub(super) fn uncomputed_qos0_of(&self, key: SessionKey) -> Vec<NumberedMessage> {
+        let session = &self.sessions[key];
+        if !self.backlog.has_waiting() || !session.persistent || self.is_stopping {
+            return Vec::new();
+        }
+        let items = session.outgoing.items();
+        let missed = items.filter(|item| item.is_fleeting && self.backlog.holds(&item.numbered));
+        missed.map(|item| item.numbered.clone()).collect()
     }
 
     /// Gives a new subscription of a clean session the messages from before this start that are not

@@ -78,8 +78,12 @@ impl Broker {
                 self.counters.connected -= 1;
             }
             let client = self.sessions[key].client.clone();
+            let missed = self.uncomputed_qos0_of(key);
             self.sessions[key].end_connection(&mut self.commits);
             self.emit_event(Event::Disconnected { client, reason: reason.to_owned() });
+            for numbered in &missed {
+                self.report_missed(key, numbered);
+            }
             self.update_congestion(key);
         }
         self.sessions[key].closing = connection.blocked.is_some();

@@ -135,6 +135,34 @@ fn a_waiting_message_that_is_refused_after_its_publisher_has_left_is_reported() 
 }
 
 #[test]
+fn qos_0_that_waits_for_a_client_which_leaves_is_reported_as_missed() {
+    for (published, subscribed, queues_qos0, missed) in
+        [(Q0, Q1, false, 1), (Q1, Q0, false, 1), (Q1, Q1, false, 0), (Q0, Q1, true, 0)]
+    {
+        let (mut bench, _) = computing(100, 100);
+        bench.power_cycle(|settings| {
+            settings.trace = true;
+            settings.limits.queue_qos0_messages = queues_qos0;
+        });
+        let publisher = bench.connect("publisher", CLEAN);
+        let reader = subscriber(&mut bench, "reader", KEEP_SESSION, subscribed);
+        bench.send(publisher, publish("t", "m", published, u16::from(published == Q1)));
+        bench.cut(reader);
+        bench.wait(secs(1));
+        let reader = bench.send_connect(connect("reader", KEEP_SESSION));
+        let got = bench.take_sent(reader).into_iter().filter(|it| matches!(it, Packet::Publish(_)));
+        let events = bench.events.iter();
+        let reports =
+            events.filter(|it| matches!(it, Event::Dropped { reason: DropReason::Away, .. }));
+        assert_eq!(
+            (got.count(), reports.count()),
+            (1 - missed, missed),
+            "{published} {subscribed}"
+        );
+    }
+}
+
+#[test]
 fn a_session_that_is_ended_by_hand_first_publishes_its_waiting_messages() {
     for (clean, has_disconnected) in [(CLEAN, false), (CLEAN, true), (KEEP_SESSION, false)] {
         let (mut bench, publisher) = computing(100, 100);

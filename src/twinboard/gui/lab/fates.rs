@@ -149,7 +149,9 @@ impl Lab {
                 callout.tone = Tone::Ends;
             }
             let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
-            if fate.caption.tone == Tone::Waits && waited > 0 {
+            // A title such as "dropped on the cable" tells of an event, which has no duration.
+            let is_event = fate.state.as_ref().is_some_and(HopState::waits_behind_lost_packet);
+            if fate.caption.tone == Tone::Waits && waited > 0 && !is_event {
                 callout.title +=
                     &format!(", for {}", text::duration(waited).replace(' ', "\u{a0}"));
             }

@@ -7,8 +7,8 @@ use twinboard_execution::run::slices::finish;
 use twinboard_execution::run::story::{Fate, Tone};
 use twinboard_execution::trace::names::unquoted;
 use twinboard_execution::verdict::Cause;
-use twinboard_execution::verdict::account::{Outcome, SubscriberAccount, SubscriberName};
-use twinboard_execution::verdict::journey::{Hop, HopState, Receiver};
+use twinboard_execution::verdict::account::{Outcome, SubscriberAccount};
+use twinboard_execution::verdict::journey::HopState;
 
 use crate::gui::context::view::ViewContext;
 use crate::gui::lab::verdict::Verdict as Header;
@@ -122,32 +122,28 @@ fn check_report(report: &str, missed: &Misses) -> Result<(), String> {
     Err(format!("{missed:?}: {report}"))
 }
 
-/// The label of a message that only one cause has kept from its subscribers names that cause.
+/// A label that calls a message lost at a hop names the cause that the account has for the
+/// subscribers behind that hop, if they all have the same.
 pub(super) fn check_cause(cx: &ViewContext, fate: &Fate) -> Result<(), String> {
-    let Some(key) = fate.journey else { return Ok(()) };
-    let Some(journey) = cx.follower().journey(key) else { return Ok(()) };
-    let (subscribers, all): (Vec<_>, Vec<_>) =
-        cx.lab.journeys.exceptions(key, &cx.lab.account).unzip();
-    // The label may be about a client that has got the state from a later message.
-    let leads_to_subscriber = |hop: &Hop| match &hop.to {
-        Receiver::Client { id, .. } => subscribers
-            .iter()
-            .any(|it| it.session.client == *id || matches!(it.name, SubscriberName::Group(_))),
-        _ => true,
+    let (Some(HopState::Lost(_) | HopState::Dropped(_)), Some((key, receiver)), Tone::Lost) =
+        (&fate.state, &fate.stop, fate.caption.tone)
+    else {
+        return Ok(());
     };
-    let mut hops = journey.hops.iter().filter(|hop| Some(&hop.state) == fate.state.as_ref());
-    let is_at_hop = matches!(fate.state, Some(HopState::Lost(_) | HopState::Dropped(_)))
-        && hops.any(leads_to_subscriber);
-    let Some(miss) = all.first().filter(|first| {
-        first.outcome() == Outcome::Missed && all.iter().all(|it| it.cause == first.cause)
+    let mut all: Vec<_> = cx.lab.journeys.exceptions(*key, &cx.lab.account).collect();
+    let is_receiver = |it: &SubscriberAccount| Some(&it.session.client) == receiver.session();
+    if all.iter().any(|(subscriber, _)| is_receiver(subscriber)) {
+        all.retain(|(subscriber, _)| is_receiver(subscriber));
+    }
+    let Some((_, miss)) = all.first().filter(|(_, first)| {
+        first.outcome() == Outcome::Missed && all.iter().all(|(_, it)| it.cause == first.cause)
     }) else {
         return Ok(());
     };
     let why = fate.caption.why.to_lowercase();
     let cause = unquoted(&cx.system, &miss.why()).to_lowercase();
-    let has_cause = cause.split("the subscriber").all(|part| why.contains(part));
-    if is_at_hop && fate.caption.tone == Tone::Lost && !has_cause {
-        return Err(format!("the label says `{why}`, and the report `{cause}`"));
+    if cause.split("the subscriber").all(|part| why.contains(part)) {
+        return Ok(());
     }
-    Ok(())
+    Err(format!("the label says `{why}`, and the report `{cause}`"))
 }

@@ -224,10 +224,10 @@ fn false_claim(
 ) -> Option<&'static str> {
     let broker = visit.broker.as_board()?;
     let content = journey.payload.clone();
-    // Whether the broker had such a session each time when one of its machines read the message.
+    // Whether the broker had such a session each time when it read the message.
     let always_had = |fits: &dyn Fn(&SessionStatus) -> bool| {
-        let reads = truth.reads_at(&broker_name(&cx.system, broker), &content);
-        let mut reads = reads.into_iter().filter(|(at, _)| *at >= visit.at).peekable();
+        let reads = truth.read.get(&(broker.clone(), content.clone())).into_iter().flatten();
+        let mut reads = reads.filter(|(at, _)| *at >= visit.at).peekable();
         reads.peek().is_some() && reads.all(|(_, sessions)| sessions.iter().any(fits))
     };
     let is_receiver = |session: &SessionStatus| Some(&session.client) == hop.to.session();
@@ -272,7 +272,14 @@ fn false_claim(
             let is_online = |session: &SessionStatus| {
                 is_receiver(session) && session.connected && subscribes(session)
             };
-            (always_had(&is_online), "the receiver was not offline")
+            // A broker that computes, or its standby, may accept the message after its receiver has left.
+            let has_stayed = truth
+                .reads_and_acceptances_at(&broker_name(&cx.system, broker), &content)
+                .into_iter()
+                .filter(|(at, _)| *at >= visit.at)
+                .all(|(_, sessions)| sessions.iter().any(is_online));
+            let has_left = truth.uncomputed_at_leave.contains(item?);
+            (always_had(&is_online) && has_stayed && !has_left, "the receiver was not offline")
         }
         HopState::Silenced => {
             (!is_silent() && !is_silent_behind_balancer(), "the cable is not cut")

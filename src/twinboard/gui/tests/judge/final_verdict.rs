@@ -293,9 +293,10 @@ impl<'a> FinalVerdict<'a> {
         let Promise { publication, subscriber, way, .. } = promise;
         let Subscriber { client, is_clean, .. } = subscriber;
         let clients = &self.truth.clients;
-        let reads = way
-            .iter()
-            .flat_map(|((broker, _), _)| self.truth.reads_at(broker, &publication.payload));
+        // A broker that computes chooses the receivers of a message when it accepts that.
+        let reads = way.iter().flat_map(|((broker, _), _)| {
+            self.truth.reads_and_acceptances_at(broker, &publication.payload)
+        });
         let mut times = reads.map(|(at, _)| *at);
         if *is_clean && times.clone().any(|at| !clients.is_subscribed_since(client, at)) {
             return true;

@@ -50,10 +50,7 @@ pub(super) fn check(cx: &ViewContext) -> Result<(), Falsehood> {
                         | HopState::Lost(Loss::NoSession { is_clean: false })
                 )
             );
-        // A dropped packet is red, although its message comes on the next connection.
-        let is_late = matches!(fate.state, Some(HopState::Stalled(_))) && !is_green;
-        let is_lost = fate.caption.tone == Tone::Lost && !is_no_miss && !is_late;
-        let agree = !is_lost || !denies_loss(&header.text);
+        let agree = fate.caption.tone != Tone::Lost || is_no_miss || !denies_loss(&header.text);
         ensure(agree, "a callout has a loss that the header denies", (&header.text, &fate))?;
         let has_wrong_tile = wrong.iter().any(|tile| Subject::of(tile) == subject);
         let agree = fate.caption.tone != Tone::Delivered || !has_wrong_tile;

@@ -37,6 +37,8 @@ pub(super) type Item = (ClientId, Content);
 
 type SessionsAt = (Duration, Vec<SessionStatus>);
 
+type SessionsByMessage = BTreeMap<(HostName, Content), Vec<SessionsAt>>;
+
 /// A message in a queue.
 #[derive(Debug)]
 pub(super) struct Held {
@@ -84,9 +86,11 @@ pub(super) struct Truth {
     /// What has reached a receiver before that.
     received_earlier: BTreeSet<Item>,
     /// The sessions of a broker at each time at which it has read a message.
-    read: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
+    pub read: SessionsByMessage,
     /// The same for each time at which a broker that computes has accepted a message that had waited.
-    accepted_late: BTreeMap<(HostName, Content), Vec<SessionsAt>>,
+    accepted_late: SessionsByMessage,
+    /// What a broker had not computed yet when a client lost its connection there.
+    pub uncomputed_at_leave: BTreeSet<Item>,
     /// What was left of a broker's restored backlog when a client connected or subscribed there.
     in_backlog: BTreeSet<(ClientId, PayloadDigest)>,
     /// The most messages that such a backlog has had.
@@ -108,8 +112,8 @@ pub(super) struct Truth {
     remote_ends: BTreeMap<Content, BTreeSet<HostName>>,
     /// The brokers of which a step has erased a disk.
     erased: BTreeSet<HostName>,
-    /// What one machine of a pair had in its queues when a step erased the disk of the other. That
-    /// older state may return.
+    /// What only the older state of a pair had in its queues when a step erased the disk with the
+    /// newer one, and has not left those queues without arriving.
     pub in_older_copy: BTreeSet<Item>,
     /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
     pub has_repeats: bool,
@@ -220,10 +224,14 @@ impl Truth {
         if let Some(PrivateStep::EraseDisk(board)) = command.private_step() {
             let board = HostName::new(&board);
             let broker = broker_name(&self.system, &board);
-            let at_partner = self.held.iter().filter(|held| {
-                held.broker != board && broker_name(&self.system, &held.broker) == broker
+            let is_on_erased_disk =
+                |item: &Item| self.held.iter().any(|it| it.broker == board && it.item == *item);
+            let older = self.held.iter().filter(|held| {
+                broker_name(&self.system, &held.broker) == broker
+                    && !self.serving.contains(&held.broker)
+                    && !is_on_erased_disk(&held.item)
             });
-            self.in_older_copy.extend(at_partner.map(|held| held.item.clone()));
+            self.in_older_copy.extend(older.map(|held| held.item.clone()));
             self.erased.insert(broker);
         }
         self.may_have_lost_state |= !self.erased.is_empty() || self.has_pair_diverged;
@@ -262,6 +270,9 @@ impl Truth {
                 );
             }
         }
+        let mut older = std::mem::take(&mut self.in_older_copy);
+        older.retain(|item| self.may_still_arrive(item) || self.received.contains_key(item));
+        self.in_older_copy = older;
         self.has_pair_diverged |= self.both_serve().is_some() || self.serves_old_state(world);
         self.may_have_lost_state |= self.has_pair_diverged;
         for Held { broker, item, .. } in &self.held {
@@ -345,12 +356,15 @@ impl Truth {
                 self.read.entry((broker, publish.payload)).or_default().push((at, sessions));
             }
             Sighting::Accepted { at, broker, payload, sessions } => {
-                // A will message has come without a PUBLISH.
-                if let Some(reads) = self.read.get(&(broker.clone(), payload.clone()))
-                    && reads.last().is_some_and(|(read_at, _)| *read_at < at)
-                {
-                    self.accepted_late.entry((broker, payload)).or_default().push((at, sessions));
+                let message = (broker, payload);
+                let last_read = self.read.get(&message).and_then(|reads| reads.last());
+                if last_read.is_some_and(|(read_at, _)| *read_at < at) {
+                    self.accepted_late.entry(message).or_default().push((at, sessions));
                 }
+            }
+            Sighting::Left { client, uncomputed } => {
+                let items = uncomputed.into_iter().map(|payload| (client.clone(), payload));
+                self.uncomputed_at_leave.extend(items);
             }
             Sighting::Answered { at, broker, connection, sessions, restored } => {
                 let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
@@ -603,14 +617,32 @@ impl Truth {
         self.last_read.get(content).copied().unwrap_or_default()
     }
 
-    /// Each time that a machine of this broker has read a message, or has accepted it later, with its
-    /// sessions then.
-    pub(super) fn reads_at(&self, broker: &HostName, content: &Content) -> Vec<&SessionsAt> {
+    /// Each time that a machine of this broker has read a message, with its sessions then.
+    fn reads_at(&self, broker: &HostName, content: &Content) -> Vec<&SessionsAt> {
+        self.of_machines(&self.read, broker, content)
+    }
+
+    /// The same, and also each time that one has accepted the message after a wait.
+    pub(super) fn reads_and_acceptances_at(
+        &self,
+        broker: &HostName,
+        content: &Content,
+    ) -> Vec<&SessionsAt> {
+        [&self.read, &self.accepted_late].map(|all| self.of_machines(all, broker, content)).concat()
+    }
+
+    fn of_machines<'a>(
+        &self,
+        all: &'a SessionsByMessage,
+        broker: &HostName,
+        content: &Content,
+    ) -> Vec<&'a SessionsAt> {
         let machines = self.system.brokers().map(|(_, host, _)| &host.name);
         let machines = machines.filter(|machine| broker_name(&self.system, machine) == *broker);
-        let keys = machines.map(|machine| (machine.clone(), content.clone()));
-        let reads = keys.flat_map(|key| [self.read.get(&key), self.accepted_late.get(&key)]);
-        reads.flatten().flatten().collect()
+        machines
+            .filter_map(|machine| all.get(&(machine.clone(), content.clone())))
+            .flatten()
+            .collect()
     }
 
     /// Whether a broker has read another retained message on this topic after this one.
