@@ -445,11 +445,14 @@ impl Messages {
         self.numbers.retain(|(number, owner), _| start(*number) != start(next) || owner != broker);
     }
 
-    /// Gives the numbers in a machine's queues and backlog back to their messages. The other machine
+    /// Gives the numbers of the messages that a machine has stored back to them. The other machine
     /// of its pair has used them again if it has started with an empty disk.
     pub(super) fn restore_numbers(&mut self, broker: &Endpoint, inventory: &Inventory) {
         let queued = inventory.sessions.items.iter().flat_map(|session| &session.queue.items);
-        let stored = queued.map(|(message, _)| message).chain(&inventory.backlog);
+        let stored = queued
+            .map(|(message, _)| message)
+            .chain(&inventory.backlog)
+            .chain(&inventory.retained.items);
         let listed: BTreeMap<_, _> = stored.map(|it| (it.number, it.payload)).collect();
         for message in self.by_key.values().filter(|message| message.broker == *broker) {
             if let Some(number) = message.number

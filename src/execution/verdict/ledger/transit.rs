@@ -93,7 +93,9 @@ impl<'a> Transit<'a> {
         }
         let Some(connection) = self.ledger.connection_of(&delivery.to) else { return false };
         let came = message.incoming_packets.last().map_or(Duration::ZERO, |entry| entry.at);
-        if self.may_deliver(connection, came) || self.awaits_pubrel(message) {
+        let may_be_computing = self.ledger.now < self.ledger.held_until(&message.broker)
+            && !self.ledger.has_had_time_for(message, &session.queue);
+        if may_be_computing || self.may_deliver(connection, came) || self.awaits_pubrel(message) {
             return true;
         }
         // A receiver may stop acknowledging because its own subscribers are held up.

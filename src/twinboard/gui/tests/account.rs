@@ -5,7 +5,7 @@ use std::assert_matches;
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::HostName;
-use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::system::command::{DiskFault, to_command};
 use twinboard_execution::run::story::{Fate, Subject};
 use twinboard_execution::trace::Endpoint;
 use twinboard_execution::verdict::account::{Outcome, Uncounted};
@@ -13,6 +13,7 @@ use twinboard_execution::verdict::journey::text::summary;
 use twinboard_execution::verdict::{Cause, Diagnosis};
 use twinboard_execution::world::reading::truth::tiles;
 use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::QoS;
 
 use super::*;
 use crate::gui::texts::event_text::Level;
@@ -481,6 +482,22 @@ fn a_label_keeps_its_time_after_a_power_failure() {
         }
         let before = click_fate(lab.click("card1_monitor", 1).mend("bridge_to_broker1"));
         assert_eq!(click_fate(lab.power("board2", false).power("board2", true)), before);
+    }
+}
+
+#[test]
+fn a_click_with_qos_0_is_refused_by_a_broker_whose_disk_is_full() {
+    let mut folder = Folder::builtin("dual-board").expect("built in");
+    folder.set_switch("card1_monitor", NodeSwitch::Qos(QoS::AtMostOnce)).expect("switched");
+    for is_restarted in [false, true] {
+        let mut lab = SimLab::of(&folder);
+        lab.execute(Command::Disk { board: HostName::new("board1"), fault: Some(DiskFault::Full) });
+        if is_restarted {
+            lab.act("board1", Action::Restart);
+        }
+        // The broker notices the full disk only when it has something to write.
+        let fate = click_fate(lab.click("card1_monitor", 2).click("card1_monitor", 1));
+        assert_eq!(fate.caption.words, ": refused by Board 1's broker", "{fate:?}");
     }
 }
 

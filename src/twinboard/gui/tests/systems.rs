@@ -171,6 +171,20 @@ fn a_wide_map_says_how_long_a_broker_computes() {
     }
 }
 
+#[test]
+fn the_final_verdict_calls_no_message_lost_that_is_still_computed() {
+    for (work_ms, count) in [(9_000, 1), (20_000, 1), (60_000, 3), (10_000, 10), (10_000, 30)] {
+        let option = format!("work_ms {work_ms}");
+        let changes = [("work_ms 50 150", option.as_str()), ("rate = 10", "rate = 0")];
+        let mut lab = SimLab::of(&account::changed("primary-backup", &changes));
+        lab.execute(Command::Publish { program: NodeName::new("sensor"), count });
+        lab.0.execute(Command::Judge);
+        let verdict = lab.snapshot().verdict;
+        assert_eq!((verdict.counts.lost, verdict.breaches.len()), (0, 0), "{option}, {count}");
+        assert!(verdict.counts.under_way > 0, "{option}, {count}: {:?}", verdict.counts);
+    }
+}
+
 /// The pair that computes, whose sensor has just published this many numbers at once.
 fn pair_after_burst(count: u64, qos: u8) -> SimLab {
     let settings = format!("rate = 0\nqos = {qos}");

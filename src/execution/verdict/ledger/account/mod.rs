@@ -46,6 +46,7 @@ use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
 use self::subscribers::{Login, Subscribers};
+use super::journey_log::Recorder;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
@@ -184,7 +185,7 @@ impl Ledger {
                 if let Some(reason) =
                     DropReason::of_ending(reason).map(Refusal::Reported).or_else(code)
                 {
-                    self.note_refused_messages(board, client, reason);
+                    self.note_refused_messages(board, client, reason, entry);
                 }
             }
             Event::Broker { board, event: BrokerEvent::BridgeDown { bridge, reason } } => {
@@ -192,7 +193,7 @@ impl Ledger {
                     && let Some(facts) = self.bridges.named(bridge)
                 {
                     let client = facts.local_key().client.clone();
-                    self.note_refused_messages(board, &client, Refusal::Reported(reason));
+                    self.note_refused_messages(board, &client, Refusal::Reported(reason), entry);
                 }
             }
             Event::Power { board, on: false } => {
@@ -203,7 +204,13 @@ impl Ledger {
         }
     }
 
-    fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: Refusal) {
+    fn note_refused_messages(
+        &mut self,
+        board: &HostName,
+        client: &ClientId,
+        reason: Refusal,
+        entry: &Entry,
+    ) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let session = SessionKey { broker, client: client.clone() };
         let client = self.assigned_ids.get(&session).unwrap_or(client);
@@ -213,7 +220,14 @@ impl Ledger {
                 && message.publisher.client == *client
                 && message.broker == session.broker
         });
-        self.book.refused.extend(unanswered.map(|message| (message.key, reason)));
+        let refused: Vec<_> = unanswered.map(|it| (it.key, it.packet_id.is_some())).collect();
+        for (key, may_be_resent) in refused {
+            self.book.refused.insert(key, reason);
+            // The journey of a message with QoS 0 ends here.
+            if !may_be_resent {
+                Recorder::of(self).note_refusal(key, reason, entry);
+            }
+        }
     }
 
     /// Follows a message that is new to its broker, and has its journey.
