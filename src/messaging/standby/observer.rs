@@ -17,10 +17,17 @@ impl StateObserver {
     /// What has changed since the last call. Call it after the start and after each input, before the outputs take effect.
     pub fn changes(&mut self, replica: &mut Replica) -> Vec<StateChange> {
         let is_copied = matches!(replica, Replica::Pair(pair) if pair.is_copied());
+        let handed_over =
+            if let Replica::Pair(pair) = replica { pair.handed_over.take() } else { None };
         let broker = replica.broker_mut();
         let before = std::mem::replace(self, Self { is_serving: broker.is_some(), is_copied });
         let Some(broker) = broker else {
-            return if before.is_serving { vec![StateChange::Stopped] } else { Vec::new() };
+            if !before.is_serving {
+                return Vec::new();
+            }
+            // A broker can hand over at the very input that completes its standby's copy.
+            let copied = handed_over.filter(|_| !before.is_copied).map(StateChange::Copied);
+            return copied.into_iter().chain([StateChange::Stopped]).collect();
         };
         let mut changes: Vec<_> =
             broker.take_ended_sessions().into_iter().map(StateChange::SessionEnded).collect();

@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::LINK;
 use super::link::{LinkMessage, Receiver, Sender};
 use crate::broker::durable::StoredRole;
+use crate::broker::inventory::Inventory;
 use crate::broker::status::Role;
 use crate::broker::{
     Broker, ConnId, CoreOptions, Event, Input, MessageId, Output, Record, Settings, Standby,
@@ -43,6 +44,8 @@ pub struct Pair {
     phase: Phase,
     /// `None` while no clients are served.
     pub(super) broker: Option<Broker>,
+    /// What its broker had when it handed over, until the observer takes it.
+    pub(super) handed_over: Option<Inventory>,
     /// What the store has after all commits so far.
     state: StoredState,
     /// The newest message of the primary that this standby has.
@@ -191,6 +194,7 @@ impl Pair {
                 Phase::Starting
             },
             broker: None,
+            handed_over: None,
             newest: newest_message(&state),
             state,
             link: None,

@@ -76,6 +76,7 @@ impl Pair {
     /// store: if the standby dies now, this one serves clients again.
     pub(super) fn hand_over(&mut self) {
         self.say("hands over to the other machine");
+        self.handed_over = self.broker.as_ref().map(Broker::inventory);
         self.stop_serving();
         self.phase = Phase::Starting;
         if let Some(link) = &mut self.link {
