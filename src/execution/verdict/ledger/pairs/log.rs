@@ -39,6 +39,8 @@ pub(in crate::verdict::ledger) struct Pair {
 struct OldStart {
     machine: HostName,
     other: HostName,
+    /// Whether it was thawed, and not started.
+    is_thawed: bool,
     /// Whether the machines have met since.
     has_ended: bool,
     /// The acknowledged messages that this start and earlier ones of this kind have cost.
@@ -58,16 +60,36 @@ impl Pair {
         if self.is_empty(other) || !(was_empty || was_behind) {
             return false;
         }
+        self.note_old_start(machine, other, false);
+        true
+    }
+
+    /// Notes that a thawed machine goes on while the other one serves nobody. Returns whether that
+    /// one has taken over meanwhile, and so has a newer state.
+    pub(in crate::verdict::ledger) fn goes_on_alone(
+        &mut self,
+        machine: &HostName,
+        other: &HostName,
+    ) -> bool {
+        if self.ahead.as_ref() != Some(other) || self.is_empty(other) {
+            return false;
+        }
+        self.ahead = Some(machine.clone());
+        self.note_old_start(machine, other, true);
+        true
+    }
+
+    fn note_old_start(&mut self, machine: &HostName, other: &HostName, is_thawed: bool) {
         // Until the machines meet, further starts only follow from the first one.
         if self.old_start.as_ref().is_none_or(|earlier| earlier.has_ended) {
             self.old_start = Some(OldStart {
                 machine: machine.clone(),
                 other: other.clone(),
+                is_thawed,
                 has_ended: false,
                 set_aside: self.old_start.as_ref().map_or(0, |earlier| earlier.set_aside),
             });
         }
-        true
     }
 
     pub(in crate::verdict::ledger) fn erase(&mut self, machine: &HostName) {
@@ -140,12 +162,14 @@ impl Pair {
         is_diverged: bool,
         has_done_harm: bool,
     ) -> Option<String> {
-        let OldStart { machine, other, has_ended, set_aside } = self.old_start.as_ref()?;
+        let OldStart { machine, other, is_thawed, has_ended, set_aside } =
+            self.old_start.as_ref()?;
         if *has_ended && *set_aside == 0 && !has_done_harm {
             return None;
         }
         let cost = describe_cost(*set_aside, is_diverged && !has_ended);
-        Some(format!("`{machine}` started alone, without the newest state of `{other}`; {cost}"))
+        let began = if *is_thawed { "went on" } else { "started" };
+        Some(format!("`{machine}` {began} alone, without the newest state of `{other}`; {cost}"))
     }
 }
 

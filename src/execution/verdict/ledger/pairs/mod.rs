@@ -190,10 +190,20 @@ impl Ledger {
     }
 
     /// Records that a machine is frozen or thawed. A frozen machine serves nobody, so this can end
-    /// or begin a split brain.
+    /// or begin a split brain. A thawed one may also go on alone with an old state.
     pub(super) fn follow_freezing(&mut self, node: &NodeName, action: Action) {
-        if matches!(action, Action::Freeze | Action::Thaw) {
-            self.update_split(&self.broker_of(&Endpoint::Board(HostName::new(node.as_str()))));
+        if !matches!(action, Action::Freeze | Action::Thaw) {
+            return;
+        }
+        let machine = HostName::new(node.as_str());
+        let broker = self.broker_of(&Endpoint::Board(machine.clone()));
+        self.update_split(&broker);
+        if self.is_serving(&machine)
+            && let Some(other) = self.machines(&broker).into_iter().find(|it| *it != machine)
+            && !self.is_serving(&other)
+            && self.pairs.get_mut(&broker).is_some_and(|pair| pair.goes_on_alone(&machine, &other))
+        {
+            self.set_diverged(&broker, true);
         }
     }
 

@@ -188,10 +188,14 @@ impl ClaimedHops {
                 state => !state.is_loss() && !state.is_unwanted(),
             });
             // A broker that computes can hold the copy for a client that has missed the original.
-            let was_away = truth.computes() && states == [HopState::Dropped(DropReason::Away)];
+            let has_missed = truth.computes()
+                && matches!(
+                    states,
+                    [HopState::Dropped(DropReason::Away) | HopState::Lost(Loss::QueueGone)]
+                );
             // A copy gets its hop when it is sent. Until then, the journey must not deny it.
             let may_be_copy = held.may_be_copy
-                || was_away && truth.retained.contains(&held.item.1)
+                || has_missed && held.retain && truth.retained.contains(&held.item.1)
                 || states.is_empty() && truth.is_retained_from_before_rule(&held.item)
                 || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
             let holds = is_claimed || may_be_copy || !truth.serving.contains(&held.broker);

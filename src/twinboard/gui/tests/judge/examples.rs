@@ -382,6 +382,20 @@ fn the_machine_that_starts_alone_with_an_empty_disk_is_the_one_that_is_named() {
 }
 
 #[test]
+fn a_thawed_primary_whose_standby_has_taken_over_and_ended_is_named() {
+    for end in ["stop", "kill", "freeze"] {
+        let steps = [
+            "freeze = { broker = 'primary' }",
+            &format!("{end} = {{ broker = 'backup' }}"),
+            "thaw = { broker = 'primary' }",
+        ];
+        let causes = causes(&view_after("primary-backup", &steps));
+        let expected = "`primary` went on alone, without the newest state of `backup`";
+        assert!(causes.iter().any(|cause| cause.starts_with(expected)), "{end}: {causes:?}");
+    }
+}
+
+#[test]
 fn a_retained_copy_that_is_repeated_on_each_connection_is_no_duplicate() {
     let full = ["disk_full = 'board2'", "toggle = { program = 'card2_monitor', sensor = 5 }"];
     let steps =
@@ -411,14 +425,14 @@ fn a_subscriber_that_ends_at_its_suback_gets_nothing_from_its_queue() {
 fn a_label_calls_a_message_lost_only_if_the_account_counts_the_miss() {
     let visit = "console = 'mosquitto_sub -h primary -t topicC -q 1 -i guest -c -E'";
     let other = "console = 'mosquitto_sub -h primary -t topicC -q 1 -i other -c -E'";
+    let next_line = "console = 'mosquitto_pub -h primary -t other -m m1'";
     let stop = "stop = { program = 'sensor' }";
     let end = "end_session = { board = 'primary', client = 'guest' }";
     for (steps, tone, is_missed) in [
         (&[visit, stop][..], Tone::Waits, false),
         (&[visit, stop, end], Tone::Ends, false),
-        // The label is about the client for which the message is still queued.
-        (&[visit, other, stop, end], Tone::Waits, false),
-        (&[other, visit, stop, end], Tone::Waits, false),
+        // Of two clients that have left the map, the label is about the one with a queue.
+        (&[visit, other, next_line, stop, end], Tone::Waits, false),
         // The client has come back, so its gap counts.
         (&[visit, stop, end, visit], Tone::Lost, true),
     ] {

@@ -48,6 +48,8 @@ pub(super) struct Held {
     pub is_offline: bool,
     /// Whether it may be the retained copy for a later subscription.
     pub may_be_copy: bool,
+    /// Whether it will be sent with the retain flag.
+    pub retain: bool,
 }
 
 /// A PUBLISH of a client.
@@ -345,6 +347,7 @@ impl Truth {
             item,
             is_offline,
             may_be_copy: retain && !had_subscribed,
+            retain,
         });
     }
 
