@@ -47,8 +47,8 @@ pub enum Sighting {
     Read { at: Duration, broker: HostName, publish: Publish, sessions: Vec<SessionStatus> },
     /// A broker that computes accepts a message, which it may have read long ago, with these sessions.
     Accepted { at: Duration, broker: HostName, payload: Bytes, sessions: Vec<SessionStatus> },
-    /// A client loses its connection to a broker that has not computed these payloads yet.
-    Left { client: ClientId, uncomputed: Vec<Bytes> },
+    /// A session outlives its connection to a broker that has not computed these messages yet.
+    Left { broker: HostName, session: SessionStatus, uncomputed: Vec<Message> },
     /// A broker with these sessions sends a CONNACK that accepts a client, or a SUBACK.
     Answered {
         at: Duration,
@@ -165,9 +165,7 @@ impl Sim {
                 return self.witness_acceptance(node, *message);
             }
             Output::Event(Event::Disconnected { client, .. }) => {
-                let waiting = self.broker(node).into_iter().flat_map(Broker::uncomputed);
-                let uncomputed = waiting.map(|(_, payload)| payload.clone()).collect();
-                return self.witness(Sighting::Left { client: client.clone(), uncomputed });
+                return self.witness_leaving(node, client);
             }
             _ => return,
         };
@@ -188,11 +186,22 @@ impl Sim {
 
     fn witness_acceptance(&mut self, node: NodeNumber, message: MessageId) {
         let Some(broker) = self.broker(node) else { return };
-        let Some((_, payload)) = broker.uncomputed().find(|(id, _)| *id == message) else { return };
-        let payload = payload.clone();
+        let Some((_, message)) = broker.uncomputed().find(|(id, _)| *id == message) else { return };
+        let payload = message.payload.clone();
         let sessions = broker.status().sessions;
         let broker = self.nodes[node.0].name.clone();
         self.witness(Sighting::Accepted { at: self.now, broker, payload, sessions });
+    }
+
+    fn witness_leaving(&mut self, node: NodeNumber, client: &ClientId) {
+        let Some(broker) = self.broker(node) else { return };
+        let mut sessions = broker.status().sessions.into_iter();
+        let Some(session) = sessions.find(|it| it.client == *client && it.persistent) else {
+            return;
+        };
+        let uncomputed = broker.uncomputed().map(|(_, message)| message.clone()).collect();
+        let broker = self.nodes[node.0].name.clone();
+        self.witness(Sighting::Left { broker, session, uncomputed });
     }
 
     /// Notes what a client's library tells its program.

@@ -18,8 +18,6 @@ pub(super) mod list;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use self::list::{FIRST_WAIT, MAX_UNCLEARED};
 use super::Broker;
 use super::ids::{ConnId, SessionKey};
@@ -28,7 +26,7 @@ use super::storage::durable::{MessageId, StoredState, Subscription};
 use super::storage::numbered::NumberedMessage;
 use super::timers::Timer;
 use crate::mqtt::packet::Publish;
-use crate::mqtt::{Filter, Packet, QoS, Reason};
+use crate::mqtt::{Filter, Message, Packet, QoS, Reason};
 
 /// How often the broker looks for computed messages that it can clear.
 const CLEAR_EVERY: Duration = Duration::from_millis(20);
@@ -56,10 +54,10 @@ impl Broker {
         self.backlog.add(numbered, &mut self.commits);
     }
 
-    /// For tests: the messages that are not computed yet, each with its payload.
+    /// For tests: the messages that are not computed yet, each with its number.
     #[doc(hidden)]
-    pub fn uncomputed(&self) -> impl Iterator<Item = (MessageId, &Bytes)> {
-        self.backlog.waiting().map(|numbered| (numbered.id, &numbered.message.payload))
+    pub fn uncomputed(&self) -> impl Iterator<Item = (MessageId, &Message)> {
+        self.backlog.waiting().map(|numbered| (numbered.id, &*numbered.message))
     }
 
     /// The messages that a persistent session misses if its connection ends now, because they have

@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use twinboard_configuration::system::HostName;
+use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::inventory::{Inventory, PayloadDigest, SessionInventory};
 use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::mqtt::packet::SubscribeOptions;
@@ -478,7 +479,8 @@ impl Ledger {
         }
     }
 
-    /// Ends an open delivery that will not arrive. Its journey gives `loss` as the reason.
+    /// Ends an open delivery that will not arrive. Its journey gives `loss` as the reason, but a
+    /// message that the broker has not queued is not lost with a queue.
     pub(super) fn end_delivery(
         &mut self,
         to: &SessionKey,
@@ -491,7 +493,11 @@ impl Ledger {
             delivery.progress = end;
         }
         self.wake_items_of(key.0);
-        self.journeys.note_hop(key.0, &to.client, HopState::Lost(loss));
+        let was_away = self.journeys.log().delay_of(key.0, &to.client)
+            == Some(&HopState::Dropped(DropReason::Away));
+        if !(was_away && matches!(loss, Loss::QueueGone | Loss::SetAside)) {
+            self.journeys.note_hop(key.0, &to.client, HopState::Lost(loss));
+        }
     }
 
     /// Ends the chosen deliveries among those that wait for a session. That breaks no promise.

@@ -188,14 +188,10 @@ impl ClaimedHops {
                 state => !state.is_loss() && !state.is_unwanted(),
             });
             // A broker that computes can hold the copy for a client that has missed the original.
-            let has_missed = truth.computes()
-                && matches!(
-                    states,
-                    [HopState::Dropped(DropReason::Away) | HopState::Lost(Loss::QueueGone)]
-                );
+            let was_away = truth.computes() && states == [HopState::Dropped(DropReason::Away)];
             // A copy gets its hop when it is sent. Until then, the journey must not deny it.
             let may_be_copy = held.may_be_copy
-                || has_missed && held.retain && truth.retained.contains(&held.item.1)
+                || was_away && held.retain && truth.retained.contains(&held.item.1)
                 || states.is_empty() && truth.is_retained_from_before_rule(&held.item)
                 || truth.retained.contains(&held.item.1) && truth.may_have_lost_state;
             let holds = is_claimed || may_be_copy || !truth.serving.contains(&held.broker);
@@ -277,12 +273,13 @@ fn false_claim(
                 is_receiver(session) && session.connected && subscribes(session)
             };
             // A broker that computes, or its standby, may accept the message after its receiver has left.
+            let broker = broker_name(&cx.system, broker);
             let has_stayed = truth
-                .reads_and_acceptances_at(&broker_name(&cx.system, broker), &content)
+                .reads_and_acceptances_at(&broker, &content)
                 .into_iter()
                 .filter(|(at, _)| *at >= visit.at)
                 .all(|(_, sessions)| sessions.iter().any(is_online));
-            let has_left = truth.uncomputed_at_leave.contains(item?);
+            let has_left = truth.qos0_uncomputed_at_leave.contains(&(broker, item?.clone()));
             (always_had(&is_online) && has_stayed && !has_left, "the receiver was not offline")
         }
         HopState::Silenced => {

@@ -15,6 +15,7 @@ use twinboard_execution::verdict::Cause;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::journey::{HopState, Loss, Origin, Refusal};
 use twinboard_execution::verdict::ledger::Ledger;
+use twinboard_messaging::broker::event::DropReason;
 
 use super::schedule::{Action, Lab, Step};
 use super::{Run, claims, play_steps, print_trace};
@@ -393,6 +394,30 @@ fn a_thawed_primary_whose_standby_has_taken_over_and_ended_is_named() {
         let expected = "`primary` went on alone, without the newest state of `backup`";
         assert!(causes.iter().any(|cause| cause.starts_with(expected)), "{end}: {causes:?}");
     }
+}
+
+#[test]
+fn qos_0_that_was_never_queued_is_not_lost_with_a_queue() {
+    let endings: [&[&str]; 6] = [
+        &["restart = { broker = 'primary' }"],
+        &["kill = { broker = 'primary' }"],
+        &["power_off = 'primary'"],
+        &["stop = { broker = 'backup' }", "restart = { broker = 'primary' }"],
+        &["kill = { broker = 'primary' }", "restart = { broker = 'backup' }"],
+        &["cut = 'backup_to_primary'", "mend = 'backup_to_primary'"],
+    ];
+    let missed = [
+        "stop = { program = 'sensor' }",
+        "stop = { program = 'worker' }",
+        "console = 'mosquitto_pub -h primary -t topicC -q 0 -m m1'",
+    ];
+    let states = endings.map(|ending| {
+        let cx = view_after("primary-backup", &[&missed[..], ending].concat());
+        let journey = claims::journeys(&cx).find(|it| it.payload == "m1").expect("a journey");
+        let to_worker = journey.hops.iter().find(|hop| hop.to.cable() == Some("worker"));
+        to_worker.expect("a hop").state.clone()
+    });
+    assert_eq!(states, [const { HopState::Dropped(DropReason::Away) }; 6]);
 }
 
 #[test]

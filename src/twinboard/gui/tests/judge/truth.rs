@@ -91,8 +91,9 @@ pub(super) struct Truth {
     pub read: SessionsByMessage,
     /// The same for each time at which a broker that computes has accepted a message that had waited.
     accepted_late: SessionsByMessage,
-    /// What a broker had not computed yet when a client lost its connection there.
-    pub uncomputed_at_leave: BTreeSet<Item>,
+    /// What each broker would have sent with QoS 0, but had not computed yet when the persistent
+    /// session lost its connection.
+    pub qos0_uncomputed_at_leave: BTreeSet<(HostName, Item)>,
     /// What was left of a broker's restored backlog when a client connected or subscribed there.
     in_backlog: BTreeSet<(ClientId, PayloadDigest)>,
     /// The most messages that such a backlog has had.
@@ -114,8 +115,8 @@ pub(super) struct Truth {
     remote_ends: BTreeMap<Content, BTreeSet<HostName>>,
     /// The brokers of which a step has erased a disk.
     erased: BTreeSet<HostName>,
-    /// What only the older state of a pair had in its queues when a step erased the disk with the
-    /// newer one, and has not left those queues without arriving.
+    /// What may arrive after it was called lost: a step has erased the newer disk of a pair, and
+    /// the older disk still had it queued. An item is removed once it can no longer arrive.
     pub in_older_copy: BTreeSet<Item>,
     /// Whether a cable was told to repeat packets, so that an older message may have come after a newer one.
     pub has_repeats: bool,
@@ -162,6 +163,7 @@ impl Truth {
         self.retained.clear();
         self.promised.clear();
         self.in_older_copy.clear();
+        self.qos0_uncomputed_at_leave.clear();
         self.client_ids.clear();
         self.subscribed.clear();
         self.clients = Clients::default();
@@ -365,9 +367,17 @@ impl Truth {
                     self.accepted_late.entry(message).or_default().push((at, sessions));
                 }
             }
-            Sighting::Left { client, uncomputed } => {
-                let items = uncomputed.into_iter().map(|payload| (client.clone(), payload));
-                self.uncomputed_at_leave.extend(items);
+            Sighting::Left { broker, session, uncomputed } => {
+                let broker = broker_name(&self.system, &broker);
+                for message in uncomputed {
+                    let subscriptions = session.subscriptions.iter();
+                    let matching = subscriptions.filter(|(it, _)| it.matches(&message.topic));
+                    if matching.map(|(_, qos)| message.qos.min(*qos)).max() == Some(QoS::AtMostOnce)
+                    {
+                        let item = (session.client.clone(), message.payload);
+                        self.qos0_uncomputed_at_leave.insert((broker.clone(), item));
+                    }
+                }
             }
             Sighting::Answered { at, broker, connection, sessions, restored } => {
                 let client = self.client_ids.get(&connection).cloned().unwrap_or_default();
