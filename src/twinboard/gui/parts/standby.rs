@@ -67,8 +67,8 @@ pub(crate) fn backlog(
         return vec![format!("{held} for a takeover"), held];
     }
     let from = if least < most { format!("{}–", least.as_millis()) } else { String::new() };
-    let time = format!("{from}{} ms", most.as_millis());
-    vec![format!("{held}, computes {time} each"), format!("{held}, {time} each"), held]
+    let work = format!("computes {from}{} ms each", most.as_millis());
+    vec![format!("{held}, {work}"), format!("Holds {}, {work}", table.backlog), held]
 }
 
 /// How many messages a standby holds or has dropped from text clients, which send plain lines

@@ -99,7 +99,7 @@ fn a_pair_that_computes_shows_its_backlog_its_text_ports_and_what_it_copies() {
     let app = TestApp::new(&lab.snapshot());
     let painted = app.painted();
     for text in [
-        "Holds 0 messages, 50–150 ms each",
+        "Holds 0, computes 50–150 ms each",
         "Holds 0 messages for a takeover",
         "text 8081",
         "copy, clear",
