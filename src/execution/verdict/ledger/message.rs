@@ -445,8 +445,9 @@ impl Messages {
         self.numbers.retain(|(number, owner), _| start(*number) != start(next) || owner != broker);
     }
 
-    /// Gives the numbers of the messages that a machine has stored back to them. The other machine
-    /// of its pair has used them again if it has started with an empty disk.
+    /// Makes each number in a machine's inventory refer to its stored message again. The other
+    /// machine of the pair may have given these numbers to new messages, after a start with an
+    /// empty disk.
     pub(super) fn restore_numbers(&mut self, broker: &Endpoint, inventory: &Inventory) {
         let queued = inventory.sessions.items.iter().flat_map(|session| &session.queue.items);
         let stored = queued

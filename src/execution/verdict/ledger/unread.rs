@@ -4,7 +4,8 @@
 //!
 //! - A broker handles a message before it reads a SUBSCRIBE that was recorded earlier. That
 //!   subscriber does not get the message.
-//! - A PUBLISH goes to a receiver that has closed the connection already. It is not delivered.
+//! - A PUBLISH goes to a receiver that has closed the connection already, or to a `mosquitto_sub`
+//!   that is about to end. It is not delivered.
 //! - A PUBLISH goes to a frozen program, which is killed before it reads it.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -46,7 +46,6 @@ use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
 use self::subscribers::{Login, Subscribers};
-use super::journey_log::Recorder;
 use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
@@ -68,8 +67,6 @@ pub(super) struct Book {
     uncounted: BTreeSet<Uncounted>,
     /// The newest message with the retain flag on each topic of each broker.
     retained: BTreeMap<(Topic, Endpoint), MessageKey>,
-    /// The messages that a native broker has refused by closing their connection.
-    pub(super) refused: BTreeMap<MessageKey, Refusal>,
     published: u64,
     /// When a command has last ended each program and each broker.
     node_ends: BTreeMap<NodeName, Duration>,
@@ -185,7 +182,7 @@ impl Ledger {
                 if let Some(reason) =
                     DropReason::of_ending(reason).map(Refusal::Reported).or_else(code)
                 {
-                    self.note_refused_messages(board, client, reason, entry);
+                    self.note_refused_messages(board, client, reason);
                 }
             }
             Event::Broker { board, event: BrokerEvent::BridgeDown { bridge, reason } } => {
@@ -193,7 +190,7 @@ impl Ledger {
                     && let Some(facts) = self.bridges.named(bridge)
                 {
                     let client = facts.local_key().client.clone();
-                    self.note_refused_messages(board, &client, Refusal::Reported(reason), entry);
+                    self.note_refused_messages(board, &client, Refusal::Reported(reason));
                 }
             }
             Event::Power { board, on: false } => {
@@ -204,13 +201,7 @@ impl Ledger {
         }
     }
 
-    fn note_refused_messages(
-        &mut self,
-        board: &HostName,
-        client: &ClientId,
-        reason: Refusal,
-        entry: &Entry,
-    ) {
+    fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: Refusal) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
         let session = SessionKey { broker, client: client.clone() };
         let client = self.assigned_ids.get(&session).unwrap_or(client);
@@ -220,13 +211,8 @@ impl Ledger {
                 && message.publisher.client == *client
                 && message.broker == session.broker
         });
-        let refused: Vec<_> = unanswered.map(|it| (it.key, it.packet_id.is_some())).collect();
-        for (key, may_be_resent) in refused {
-            self.book.refused.insert(key, reason);
-            // The journey of a message with QoS 0 ends here.
-            if !may_be_resent {
-                Recorder::of(self).note_refusal(key, reason, entry);
-            }
+        for message in unanswered {
+            self.journeys.note_refusal_by_closing(message.key, reason);
         }
     }
 
@@ -334,7 +320,6 @@ impl Ledger {
         {
             self.settle(&[first], None);
         }
-        self.book.refused.remove(&key);
         if let Some(message) = self.messages.get(key)
             && message.retain
         {

@@ -304,12 +304,7 @@ impl Walk<'_> {
             {
                 return Some(Finding::NotCounted);
             }
-            let by_closing = ledger
-                .book
-                .refused
-                .get(&message.key)
-                .filter(|_| message.number.is_none() && !message.promised)
-                .copied();
+            let by_closing = self.record.refusal_by_closing(message);
             if let Some(refusal) = self.record.refusal_of(message).or(by_closing) {
                 return self.refused(stop, message, refusal);
             }

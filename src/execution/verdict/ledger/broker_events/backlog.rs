@@ -107,7 +107,7 @@ impl Ledger {
     pub(in crate::verdict::ledger) fn may_wait_for_backlog(&self, message: &Message) -> bool {
         message.number.is_none()
             && message.refused.is_none()
-            && !self.book.refused.contains_key(&message.key)
+            && !self.journeys.log().is_refused_by_closing(message.key)
             && self.backlog_of(message).is_some_and(|backlog| self.now < backlog.until)
     }
 

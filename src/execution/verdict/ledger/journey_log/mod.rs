@@ -106,6 +106,8 @@ pub(super) struct JourneyRecord {
     /// counts.
     pub delays: Vec<Delay>,
     pub refusals: Vec<(MessageKey, Refusal)>,
+    /// The messages that a native broker has refused by closing their connection.
+    refusals_by_closing: BTreeMap<MessageKey, Refusal>,
     /// The brokers at which it may have had subscribers that the ledger does not know.
     pub uncertain: Vec<Endpoint>,
     pub is_complete: bool,
@@ -136,7 +138,15 @@ impl JourneyRecord {
     pub(super) fn refusal_of(&self, message: &Message) -> Option<Refusal> {
         let reported =
             self.refusals.iter().find(|(key, _)| *key == message.key && message.number.is_none());
-        reported.map(|(_, refusal)| *refusal).or(message.refused.map(Refusal::Code))
+        // With QoS 1 or 2, a closed connection leaves the message with its publisher.
+        let by_closing = self.refusal_by_closing(message).filter(|_| message.packet_id.is_none());
+        reported.map(|(_, refusal)| *refusal).or(by_closing).or(message.refused.map(Refusal::Code))
+    }
+
+    /// Why its broker has closed the connection of a message that it has not accepted since.
+    pub(super) fn refusal_by_closing(&self, message: &Message) -> Option<Refusal> {
+        let refusal = self.refusals_by_closing.get(&message.key).copied();
+        refusal.filter(|_| message.number.is_none() && !message.promised)
     }
 
     /// Whether its will message waits in the stored queue of a session. It may do so even while
@@ -202,7 +212,19 @@ impl JourneyLog {
 
     /// The last note on why a client could not get a message at once.
     pub(super) fn delay_of(&self, message: MessageKey, client: &ClientId) -> Option<&HopState> {
-        self.records.get(self.of_message.get(message.0)?.0)?.last_delay(Some(message), client)
+        self.record_of(message)?.last_delay(Some(message), client)
+    }
+
+    pub(super) fn is_refused_by_closing(&self, message: MessageKey) -> bool {
+        self.record_of(message).is_some_and(|it| it.refusals_by_closing.contains_key(&message))
+    }
+
+    fn record_of(&self, message: MessageKey) -> Option<&JourneyRecord> {
+        self.records.get(self.of_message.get(message.0)?.0).map(Arc::as_ref)
+    }
+
+    fn record_of_mut(&mut self, message: MessageKey) -> Option<&mut JourneyRecord> {
+        self.record_mut(*self.of_message.get(message.0)?)
     }
 
     fn has_record(&self, key: JourneyKey) -> bool {
@@ -321,9 +343,14 @@ impl RecordedJourneys {
 
     /// Notes why a message does not reach a session.
     pub(super) fn note_hop(&mut self, key: MessageKey, client: &ClientId, state: HopState) {
-        let journey = self.log.of_message.get(key.0).copied();
-        if let Some(record) = journey.and_then(|journey| self.log.record_mut(journey)) {
+        if let Some(record) = self.log.record_of_mut(key) {
             record.delays.push(Delay { message: Some(key), client: client.clone(), state });
+        }
+    }
+
+    pub(super) fn note_refusal_by_closing(&mut self, key: MessageKey, refusal: Refusal) {
+        if let Some(record) = self.log.record_of_mut(key) {
+            record.refusals_by_closing.insert(key, refusal);
         }
     }
 

@@ -33,8 +33,8 @@ pub(in crate::verdict::ledger) struct Pair {
     old_start: Option<OldStart>,
 }
 
-/// A machine has begun to serve clients with an empty disk, or although the other one had served
-/// some since their last copy.
+/// After a start or a thaw, a machine has served clients with an empty disk, or although the other
+/// one had served some since their last copy.
 #[derive(Debug, Clone)]
 struct OldStart {
     machine: HostName,

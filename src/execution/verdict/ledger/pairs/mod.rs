@@ -39,6 +39,11 @@ impl Ledger {
         self.tracker().same_brokers.machines(broker).cloned().collect()
     }
 
+    /// The other machine of a pair.
+    fn partner_of(&self, broker: &Endpoint, machine: &HostName) -> Option<HostName> {
+        self.tracker().same_brokers.machines(broker).find(|it| *it != machine).cloned()
+    }
+
     /// For each pair, a machine that serves its clients now, or else the only one that has a state.
     pub(super) fn active_machines(&self) -> BTreeMap<Endpoint, Endpoint> {
         let active = self.pairs.iter().filter_map(|(broker, pair)| {
@@ -93,10 +98,7 @@ impl Ledger {
     /// diverges.
     pub(super) fn machine_serves(&mut self, board: &HostName, inventory: &Inventory) {
         let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        let Some(other) = self.machines(&broker).into_iter().find(|machine| machine != board)
-        else {
-            return;
-        };
+        let Some(other) = self.partner_of(&broker, board) else { return };
         let pair = self.pairs.entry(broker.clone()).or_default();
         let is_old_start = pair.serves(board, &other);
         // If the other machine's disk was erased, this state is the only one left.
@@ -199,7 +201,7 @@ impl Ledger {
         let broker = self.broker_of(&Endpoint::Board(machine.clone()));
         self.update_split(&broker);
         if self.is_serving(&machine)
-            && let Some(other) = self.machines(&broker).into_iter().find(|it| *it != machine)
+            && let Some(other) = self.partner_of(&broker, &machine)
             && !self.is_serving(&other)
             && self.pairs.get_mut(&broker).is_some_and(|pair| pair.goes_on_alone(&machine, &other))
         {

@@ -3,6 +3,7 @@
 
 mod wills;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use twinboard_messaging::broker::event::{DropReason, WaitReason};
@@ -69,6 +70,7 @@ impl<'a> Recorder<'a> {
             copies: Vec::new(),
             delays: Vec::new(),
             refusals: Vec::new(),
+            refusals_by_closing: BTreeMap::new(),
             uncertain: Vec::new(),
             is_complete: true,
         };
