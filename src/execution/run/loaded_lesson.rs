@@ -359,6 +359,13 @@ mod tests {
     }
 
     #[test]
+    fn a_packet_that_is_sent_into_a_silent_cut_is_shown_as_lost() {
+        let scenes = finish(load("silent-cut").story(1)).expect("a run").scenes;
+        let sent = scenes.iter().find(|scene| scene.predicate().contains("sent into a cable"));
+        assert_eq!(sent.expect("a scene").caption.tone, Tone::Lost);
+    }
+
+    #[test]
     fn one_message_goes_round_the_triangle() {
         let played = finish(load("triangle").story(1)).expect("a run").played;
         let way: Vec<_> =

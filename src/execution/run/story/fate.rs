@@ -61,16 +61,16 @@ pub struct Fate {
     pub state: Option<HopState>,
     /// The message and the receiver of that hop, if it has not arrived. The message may be one with
     /// which a viewer passes the change on.
-    pub stop: Option<(JourneyKey, Receiver)>,
+    pub blocked_hop: Option<(JourneyKey, Receiver)>,
     /// The message that carries the change; none before that is published.
     pub journey: Option<JourneyKey>,
 }
 
 impl Fate {
     fn new(way: &Way<'_>, subject: String, position: Position) -> Self {
-        let Position { caption, since, state, stop } = position;
+        let Position { caption, since, state, blocked_hop } = position;
         let journey = way.journeys.first().map(|journey| journey.key);
-        Self { subject, caption, began: way.began, since, state, stop, journey }
+        Self { subject, caption, began: way.began, since, state, blocked_hop, journey }
     }
 
     /// None if the trace has nothing about the subject. `tiles` are those of the follower's

@@ -134,7 +134,7 @@ impl Caption {
             {
                 Tone::Waits
             }
-            state if state.is_loss() || state.waits_behind_lost_packet() => Tone::Lost,
+            state if state.is_loss() => Tone::Lost,
             state if state.is_unwanted() => Tone::Ends,
             _ => Tone::Waits,
         };

@@ -45,13 +45,13 @@ pub(super) struct Position {
     /// The state of the hop that the caption describes, if there is such a hop.
     pub state: Option<HopState>,
     /// The message and the receiver of that hop, if it has not arrived.
-    pub stop: Option<(JourneyKey, Receiver)>,
+    pub blocked_hop: Option<(JourneyKey, Receiver)>,
 }
 
 impl Position {
     /// A position that no hop describes.
     pub(super) fn new(caption: Caption, since: Duration) -> Self {
-        Self { caption, since, state: None, stop: None }
+        Self { caption, since, state: None, blocked_hop: None }
     }
 }
 
@@ -236,13 +236,7 @@ impl<'a> Way<'a> {
                     .because("That does not count as a missed message.")
             }
             Some((journey, hop)) if hop.state != HopState::InFlight => {
-                let mut caption =
-                    Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system);
-                // A scene shows the loss of the packet, but this caption is about the message.
-                if hop.state.waits_behind_lost_packet() {
-                    caption.tone = Tone::Waits;
-                }
-                caption
+                Caption::of_hop(journey, hop, &hop.state, &self.snapshot().system)
             }
             _ => self.renamed_away(viewer).unwrap_or_else(|| self.under_way(viewer)),
         };
@@ -251,7 +245,7 @@ impl<'a> Way<'a> {
             caption,
             since: since.unwrap_or(last),
             state: stop.map(|(_, hop)| hop.state.clone()),
-            stop: stop.map(|(journey, hop)| (journey.key, hop.to.clone())),
+            blocked_hop: stop.map(|(journey, hop)| (journey.key, hop.to.clone())),
         }
     }
 

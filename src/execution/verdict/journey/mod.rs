@@ -411,9 +411,4 @@ impl HopState {
     pub fn is_loss(&self) -> bool {
         matches!(self, Self::Refused(_) | Self::Dropped(_) | Self::Lost(_))
     }
-
-    /// Whether a cable has swallowed a packet, but the message can still arrive.
-    pub fn waits_behind_lost_packet(&self) -> bool {
-        matches!(self, Self::Stalled(_) | Self::Silenced)
-    }
 }

@@ -150,7 +150,7 @@ impl Lab {
             }
             let waited = cx.clock.now().saturating_sub(fate.since).as_secs();
             // A title such as "dropped on the cable" tells of an event, which has no duration.
-            let is_event = fate.state.as_ref().is_some_and(HopState::waits_behind_lost_packet);
+            let is_event = matches!(fate.state, Some(HopState::Stalled(_) | HopState::Silenced));
             if fate.caption.tone == Tone::Waits && waited > 0 && !is_event {
                 callout.title +=
                     &format!(", for {}", text::duration(waited).replace(' ', "\u{a0}"));

@@ -122,11 +122,12 @@ fn check_report(report: &str, missed: &Misses) -> Result<(), String> {
     Err(format!("{missed:?}: {report}"))
 }
 
-/// A label that calls a message lost at a hop names the cause that the account has for the
-/// subscribers behind that hop, if they all have the same.
+/// A label that calls a message lost at a hop names the cause that the account has for that hop's
+/// receiver. If the account has no exception for it, as for a bridge, the label names the cause of
+/// all subscribers with an exception, if they have the same.
 pub(super) fn check_cause(cx: &ViewContext, fate: &Fate) -> Result<(), String> {
     let (Some(HopState::Lost(_) | HopState::Dropped(_)), Some((key, receiver)), Tone::Lost) =
-        (&fate.state, &fate.stop, fate.caption.tone)
+        (&fate.state, &fate.blocked_hop, fate.caption.tone)
     else {
         return Ok(());
     };

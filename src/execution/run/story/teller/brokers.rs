@@ -148,7 +148,12 @@ impl<'a> Teller<'a> {
         }
         for hop in journey.hops_from(index) {
             if let Some(state) = self.first_state(&journey, index, hop) {
-                captions.push(Caption::of_hop(&journey, hop, state, system));
+                let mut caption = Caption::of_hop(&journey, hop, state, system);
+                // The message can still arrive, but the scene shows the loss of its packet.
+                if *state == HopState::Silenced {
+                    caption.tone = Tone::Lost;
+                }
+                captions.push(caption);
             }
         }
         for caption in captions {

@@ -69,10 +69,8 @@ impl TestTrace {
         packet: &Packet,
         outcome: PacketOutcome,
     ) -> u64 {
-        let mut bytes = BytesMut::new();
-        codec::write(packet, ProtocolLevel::V311, &mut bytes);
-        let observed = ObservedPacket::arrived(direction, Duration::ZERO, bytes.freeze());
-        let observed = ObservedPacket { outcome, ..observed };
+        let observed =
+            ObservedPacket { outcome, ..arrived(ProtocolLevel::V311, direction, packet) };
         let event = self.builder.packet(connection, observed).expect("an open connection");
         self.add(event)
     }
@@ -88,6 +86,12 @@ impl TestTrace {
         ]
         .map(|(direction, packet)| self.packet(connection, direction, &packet))
     }
+}
+
+fn arrived(level: ProtocolLevel, direction: Direction, packet: &Packet) -> ObservedPacket {
+    let mut bytes = BytesMut::new();
+    codec::write(packet, level, &mut bytes);
+    ObservedPacket::arrived(direction, Duration::ZERO, bytes.freeze())
 }
 
 fn packet_id(id: u16) -> PacketId {
@@ -454,9 +458,7 @@ fn fields_of_last(level: ProtocolLevel, packets: &[(Direction, Packet)]) -> Vec<
     let mut builder = TestTrace::new().builder;
     let mut last = Vec::new();
     for (direction, packet) in packets {
-        let mut bytes = BytesMut::new();
-        codec::write(packet, level, &mut bytes);
-        let observed = ObservedPacket::arrived(*direction, Duration::ZERO, bytes.freeze());
+        let observed = arrived(level, *direction, packet);
         if let Some(Event::Packet(event)) = builder.packet(CARD, observed) {
             last = fields::of(&event);
         }
