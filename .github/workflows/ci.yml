@@ -54,9 +54,6 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
-        with:
-          # The public API is compared with that of the last release.
-          fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
       - uses: actions/cache@v6

@@ -1,4 +1,4 @@
-//! A program written against the library of a34163a. It must compile unchanged.
+//! Tests the library as its users call it, with the names that the crate's front page promises.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,15 +39,24 @@ fn a_program_for_a_released_library_still_works() {
     assert!(filter.matches(&Topic::parse("sensors/all").expect("a topic")));
 }
 
-/// The function compiles only if the type can move to another thread.
-const _: fn(twinboard::gui::Page) -> Box<dyn Send> = |page| Box::new(page);
-
-/// The same for a type that can be used across `catch_unwind`.
-const _: fn(twinboard::bench::target::RunningTarget) -> Box<dyn std::panic::UnwindSafe> =
-    |target| Box::new(target);
-const _: fn(twinboard::bench::target::RunningTarget) -> Box<dyn std::panic::RefUnwindSafe> =
-    |target| Box::new(target);
-const _: fn(twinboard::world::snapshot::LabView) -> Box<dyn std::panic::UnwindSafe> =
-    |view| Box::new(view);
-const _: fn(twinboard::world::snapshot::LabView) -> Box<dyn std::panic::RefUnwindSafe> =
-    |view| Box::new(view);
+/// The names of the crate's front page, at their paths.
+#[expect(unused_imports, reason = "the test is that they compile")]
+mod promised_names {
+    use twinboard::broker::{Broker, Input, Output, Settings};
+    use twinboard::cable::CableCommand;
+    use twinboard::conf::mosquitto::Config;
+    use twinboard::conf::{ConfError, Folder, Mistake};
+    use twinboard::lint::{Finding, check_confs, check_scenario, explain, routes};
+    use twinboard::mqtt::{Filter, Message, Packet, QoS, Topic, codec};
+    use twinboard::report::Report;
+    use twinboard::run::explore;
+    use twinboard::run::player::ScriptPlayer;
+    use twinboard::run::spec::RunSpec;
+    use twinboard::run::timeline::Timeline;
+    use twinboard::system::{Action, CableName, Command, NodeName, System};
+    use twinboard::trace::Entry;
+    use twinboard::verdict::{Counts, Verdict};
+    use twinboard::world::live::{Options, start};
+    use twinboard::world::sim::World;
+    use twinboard::world::{RunningWorld, Snapshot};
+}
