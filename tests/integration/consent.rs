@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use crate::common::answer::{answer_in, assert_says, folder};
-use crate::common::process::{Process, free_port};
+use crate::common::process::free_port;
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 
@@ -78,7 +78,6 @@ fn the_built_in_engines_stay_on_the_loopback_and_in_the_data_folder() {
     for engine in ["native", "rumqttd"] {
         assert_contained(engine, &format!("{LISTENER}{WRITES}"));
     }
-    assert_contained("native", "listener PORT\nallow_anonymous true\nplugin /usr/lib/auth.so\n");
 }
 
 #[test]
@@ -154,25 +153,4 @@ fn a_lesson_with_a_plugin_is_refused() {
     let (said, status) = answer_in(root.path(), &["lesson", "--check"]);
     assert_says(&said, &["a lesson never executes code"], &[]);
     assert_eq!(status, Some(1));
-}
-
-#[test]
-fn twinboard_broker_stays_off_the_network_if_it_ignores_a_security_plugin() {
-    let (root, port) = (folder(&[]), free_port());
-    // 127.0.0.2 shows whether it listens on all addresses.
-    for (plugin, is_open) in
-        [("mosquitto_dynamic_security.so", false), ("mosquitto_persist_sqlite.so", true)]
-    {
-        let conf = format!("listener {port}\nallow_anonymous true\nplugin {plugin}\n");
-        let mut broker =
-            Process::with_file(TWINBOARD, root.path(), &format!("{is_open}.conf"), port, &conf);
-        broker.start();
-        assert_eq!(std::net::TcpStream::connect(("127.0.0.2", port)).is_ok(), is_open);
-        assert_eq!(
-            broker.log().contains("listens only on the loopback"),
-            !is_open,
-            "{}",
-            broker.log()
-        );
-    }
 }

@@ -25,8 +25,9 @@ fn pair(folder: &std::path::Path, options: &str) -> [Process; 2] {
     let program = env!("CARGO_BIN_EXE_twinboard");
     let process = |name: &str, own: usize, option: &str| {
         let other = ports[1 - own];
-        let conf =
-            format!("persistence true\n{option} localhost:{other}\ntakeover_after 3\n{options}\n");
+        let conf = format!(
+            "persistence true\n{option} localhost:{other}\nwithout_standby alone\ntakeover_after 3\n{options}\n"
+        );
         Process::new(program, folder, name, ports[own], &conf)
     };
     [process("first", 0, "standby"), process("second", 1, "standby_of")]

@@ -195,7 +195,8 @@ fn pair(folder: &Path, options: &str) -> ([Process; 2], [u16; 2]) {
     let (mqtt, text) = ([free_port(), free_port()], [free_port(), free_port()]);
     let machines = [(0, "standby"), (1, "standby_of")].map(|(own, option)| {
         let conf = format!(
-            "persistence true\n{option} localhost:{}\nlistener {} 127.0.0.1\nprotocol text\n{options}",
+            "persistence true\n{option} localhost:{}\nwithout_standby alone\nstandby_secret link\n\
+             listener {} 127.0.0.1\nprotocol text\n{options}",
             mqtt[1 - own],
             text[own]
         );

@@ -4,8 +4,6 @@
 //! never read that file. So the user must be told before the start which lines have no effect, and
 //! which bridges would be refused.
 
-use std::sync::Arc;
-
 use twinboard_messaging::broker::{Access, BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
@@ -74,7 +72,7 @@ const NATS: Abilities = Abilities {
 };
 
 /// Options that these engines support, or that make no difference for clients. [`Abilities`] and
-/// [`ignore_logins`] have the exceptions.
+/// [`check_logins`] have the exceptions.
 const SUPPORTED: &[&str] = &[
     "allow_anonymous",
     "autosave_interval",
@@ -136,37 +134,42 @@ pub fn check_conf(engine: &Engine, conf: &ConfText) -> Compatibility {
     }
 }
 
-/// Adjusts `config` for an engine that ignores the file's options about logins. A note says so, and
-/// replaces any note that clients are refused. For rumqttd and nats-server, `config` then accepts
-/// every client, as they do.
-pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Config) {
-    let note = match engine {
-        Engine::Native | Engine::Mosquitto => return,
+/// Handles the file's options about logins for an engine that does not read them. rumqttd and
+/// nats-server accept every client, so a file that asks for less is a mistake. An external broker has
+/// its own settings, which a note says. Both replace any note that clients are refused.
+pub(crate) fn check_logins(
+    engine: &Engine,
+    conf: &ConfText,
+    config: &mut Config,
+) -> Option<Mistake> {
+    let rules = &config.settings.access;
+    let mut rules = rules.by_port.values().chain([&rules.common]);
+    let mistake = match engine {
+        Engine::Native | Engine::Mosquitto => return None,
+        // `check_abilities` refuses `password_file` and `acl_file`.
         Engine::Rumqttd | Engine::Nats => {
+            if rules.all(|access| access.allow_anonymous || access.users.is_some()) {
+                return None;
+            }
             let name = if *engine == Engine::Nats { NATS.name } else { RUMQTTD.name };
             let what = format!(
-                "{name} accepts every client, also anonymous ones: it ignores `allow_anonymous \
-                 false`, which is the default with a listener"
+                "{name} accepts every client, so it does not support `allow_anonymous false`, which \
+                 is the default with a listener"
             );
-            Mistake::misleading(
-                what,
-                "write `allow_anonymous true`, or use the engine native or mosquitto",
-            )
+            let help = format!("write `allow_anonymous true`; {}", alternatives(conf));
+            Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported)
         }
         Engine::Remote(_) => {
+            if rules.all(|access| *access == Access::default()) {
+                return None;
+            }
             let what = "an external broker ignores `allow_anonymous`, `password_file` and \
                         `acl_file` of this file: its own settings decide who can connect";
-            Mistake::misleading(
-                what,
-                "set up the logins where that broker runs, and write only `allow_anonymous true` \
-                 here",
-            )
+            let help = "set up the logins where that broker runs, and write only \
+                        `allow_anonymous true` here";
+            Mistake::misleading(what, help)
         }
     };
-    let rules = &config.settings.access;
-    if rules.by_port.values().chain([&rules.common]).all(|access| *access == Access::default()) {
-        return;
-    }
     config.notes.retain(|note| note.kind != MistakeKind::RefusesAll);
     let restricts = |line: &Line<'_>| match line.option {
         "allow_anonymous" | "listener_allow_anonymous" => {
@@ -177,13 +180,13 @@ pub(crate) fn ignore_logins(engine: &Engine, conf: &ConfText, config: &mut Confi
     let listener = config.listeners.first().map(|listener| listener.line);
     let lines = || parse_lines(&conf.text);
     let line =
-        lines().find(restricts).or_else(|| lines().find(|line| Some(line.number) == listener));
-    if let Some(line) = line {
-        config.notes.push(conf.mistake(&line, note));
+        lines().find(restricts).or_else(|| lines().find(|line| Some(line.number) == listener))?;
+    let mistake = conf.mistake(&line, mistake);
+    if matches!(engine, Engine::Remote(_)) {
+        config.notes.push(mistake);
+        return None;
     }
-    if !matches!(engine, Engine::Remote(_)) {
-        config.settings.access = Arc::default();
-    }
+    Some(mistake)
 }
 
 /// Removes the limits that rumqttd ignores from `config`, so that nothing expects them to hold.

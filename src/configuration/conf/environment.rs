@@ -9,7 +9,8 @@
 //! ```
 //!
 //! The settings fail closed: a name or a value that is unclear is an error, and never turns a
-//! protection off.
+//! protection off. MQTT opens only if a variable asks for it, and HTTP is no more open than MQTT
+//! unless one of its own variables says so.
 
 #[cfg(test)]
 mod tests;
@@ -74,6 +75,10 @@ const KNOWN_NAMES: [&str; 20] = [
     "MQTT_BROKER_LOGGING_ENABLED",
 ];
 
+/// Each of these asks for the MQTT listener.
+const MQTT_NAMES: [&str; 8] =
+    [HOST, PORT, TLS_ENABLED, CERT_FILE, KEY_FILE, AUTH_ENABLED, ALLOW_ANONYMOUS, CREDENTIALS];
+
 /// The beginning of the names that are about the broker itself.
 const PREFIX: &str = "MQTT_BROKER_";
 
@@ -124,24 +129,22 @@ impl Gateway<'_> {
             return Ok(Config::default());
         }
         let mut config = Config { file: NAME.to_owned(), ..Config::default() };
-        let http = self.listener(HTTP_HOST, HTTP_PORT, DEFAULT_HTTP_PORT)?;
-        let mut rules = AccessRules { common: self.http_access()?, ..AccessRules::default() };
-        if self.has_mqtt_listener()? {
-            let mut mqtt = self.listener(HOST, PORT, DEFAULT_PORT)?;
+        let mut mqtt = self.listener(HOST, PORT, DEFAULT_PORT)?;
+        mqtt.transport.tls = self.listener_tls()?;
+        let common = self.mqtt_access()?;
+        let has_mqtt = self.has_mqtt_listener()?;
+        let (http, http_access) = self.http_listener(&mqtt, &common, has_mqtt)?;
+        let by_port = [(http.port, http_access)].into();
+        if has_mqtt {
             if mqtt.port == http.port {
                 let what = format!("MQTT and HTTP both have port {}", http.port);
                 return Err(mistake(what, format!("change `{PORT}` or `{HTTP_PORT}`")));
             }
-            mqtt.transport.tls = self.listener_tls()?;
             config.listeners.push(mqtt);
-            let by_port = [(http.port, rules.common)].into();
-            rules = AccessRules { common: self.mqtt_access()?, by_port };
-        } else {
-            config.origins.settings.is_disabled = true;
         }
-        let transport = Transport { protocol: Protocol::Http, tls: None };
-        config.listeners.push(Listener { transport, ..http });
-        config.settings.access = rules.into();
+        config.listeners.push(http);
+        config.origins.settings.is_disabled = !has_mqtt;
+        config.settings.access = AccessRules { common, by_port }.into();
         config.settings.bridges = self.bridges(host)?;
         if self.variables.switch("WEBHOOK_ENABLED")? == Some(true) {
             self.no_effect("WEBHOOK_ENABLED", "the broker calls no webhooks");
@@ -212,9 +215,37 @@ impl Gateway<'_> {
 
     fn has_mqtt_listener(&self) -> Result<bool, Mistake> {
         if !self.variables.exists(ENABLED) {
-            return Ok(true);
+            let asks_for_mqtt = |name: &&str| {
+                self.variables.has_value(name) && self.variables.switch(name) != Ok(Some(false))
+            };
+            return Ok(MQTT_NAMES.iter().any(asks_for_mqtt));
         }
         self.variables.switch(ENABLED)?.ok_or_else(|| neither_true_nor_false(ENABLED))
+    }
+
+    /// The HTTP listener and its rules. What its own variables do not say is as for MQTT: the address,
+    /// and the logins with their TLS.
+    fn http_listener(
+        &mut self,
+        mqtt: &Listener,
+        mqtt_access: &Access,
+        has_mqtt: bool,
+    ) -> Result<(Listener, Access), Mistake> {
+        let mut http = self.listener(HTTP_HOST, HTTP_PORT, DEFAULT_HTTP_PORT)?;
+        http.transport.protocol = Protocol::Http;
+        let access = if self.variables.exists(KEYS_ENABLED) || self.variables.exists(KEYS) {
+            self.access_by_keys()?
+        } else {
+            http.transport.tls.clone_from(&mqtt.transport.tls);
+            mqtt_access.clone()
+        };
+        if http.bind_address.is_none() {
+            // Without MQTT, no variable asks for anonymous clients from the network.
+            let is_local = !has_mqtt && access.allow_anonymous;
+            http.bind_address =
+                if is_local { Some("localhost".to_owned()) } else { mqtt.bind_address.clone() };
+        }
+        Ok((http, access))
     }
 
     /// `host` and `port` are the names of the variables that describe the listener.
@@ -257,7 +288,7 @@ impl Gateway<'_> {
         Ok(Access { allow_anonymous, users: Some(users), acl: None })
     }
 
-    fn http_access(&mut self) -> Result<Access, Mistake> {
+    fn access_by_keys(&mut self) -> Result<Access, Mistake> {
         if !self.is_on(KEYS_ENABLED, &[KEYS])? {
             return Ok(Access::default());
         }

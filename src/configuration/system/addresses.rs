@@ -57,6 +57,12 @@ impl Addresses {
         self.brokers.get(&address.port).copied()
     }
 
+    /// The index of the listener at an address, among those of its broker; 0 if there is none.
+    pub(super) fn listener_index(&self, hosts: &[Host], address: &Address) -> u16 {
+        let Some(index) = self.listener(address) else { return 0 };
+        hosts[index.host].broker().map_or(0, |broker| broker.listener_at(address.port))
+    }
+
     pub(super) fn balancer(&self, address: &Address) -> Option<NodeIndex> {
         if !address.is_loopback() {
             return None;

@@ -16,7 +16,7 @@ use super::{
     Program, Role, System, Target,
 };
 use crate::conf::mosquitto::line_numbers::BridgeLineNumbers;
-use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener, parse_lines, standby};
+use crate::conf::mosquitto::{Config, DEFAULT_PORT, Listener, Start, parse_lines, standby};
 use crate::conf::relay;
 use crate::conf::scenario::{self};
 use crate::conf::{ConfError, ConfText, Engine, Mistake, MistakeKind, compatibility};
@@ -52,7 +52,9 @@ impl PartialScenario {
             listener.bind_address = None;
         }
         match System::assemble(file, CheckedScenario { scenario, confs, texts }) {
-            Ok(_) => Vec::new(),
+            Ok(system) => {
+                system.brokers().flat_map(|(.., broker)| broker.start_refusals.clone()).collect()
+            }
             Err(Refusal::OfLines(error)) => error.mistakes,
             Err(Refusal::OfScenario(why)) => {
                 vec![Mistake::of_file(file, why, "correct that, or the scenario does not start")]
@@ -142,13 +144,14 @@ impl System {
 /// The broker of a board, without its bridges. What its engine cannot do is added to `mistakes`.
 fn broker_node(
     board: &scenario::Board,
-    mut conf: Config,
+    conf: Config,
     text: ConfText,
     mistakes: &mut Vec<Mistake>,
 ) -> Result<Node, String> {
     let compatibility = compatibility::check_conf(&board.engine, &text);
-    let closed = if board.engine == Engine::Native { conf.fail_closed() } else { None };
-    let warnings = compatibility.warnings.iter().map(ToString::to_string).chain(closed).collect();
+    let warnings = compatibility.warnings.iter().map(ToString::to_string).collect();
+    let start_refusals =
+        if board.engine == Engine::Native { conf.refusals(Start::InLab) } else { Vec::new() };
     mistakes.extend(compatibility.mistakes);
     let listen = match &board.conf {
         Some(_) => listen_addresses(&conf.listeners)?,
@@ -162,6 +165,7 @@ fn broker_node(
         engine: board.engine.clone(),
         conf: text,
         warnings,
+        start_refusals,
         bridges: Vec::new(),
     };
     Ok(Node { name: NodeName::new(&board.name), role: Role::Broker(Box::new(broker)) })
@@ -276,7 +280,10 @@ fn program_node(
     let mut setup = program.setup.clone();
     let spare = program.spare;
     setup.sends_text = setup.command().is_some() && listener_is(Broker::is_text);
-    Ok(Program { setup, target, second_target: second, spare, link })
+    let listeners = [&program.address, &program.second_address].map(|address| {
+        address.as_ref().map_or(0, |address| addresses.listener_index(hosts, address))
+    });
+    Ok(Program { setup, target, second_target: second, listeners, spare, link })
 }
 
 /// The broker or balancer at the address that a program names, or the broker of its own host.

@@ -33,7 +33,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::conf::scenario::{BreachKind, Expectation, ExploreLimits, Step};
-use crate::conf::{ConfText, Engine};
+use crate::conf::{ConfText, Engine, Mistake};
 use crate::finding::Finding;
 
 use addresses::Addresses;
@@ -122,6 +122,8 @@ pub struct Broker {
     pub conf: ConfText,
     /// What the engine does less well than the conf asks.
     pub warnings: Vec<String>,
+    /// The lines with which it must not open real ports. It runs in simulated time all the same.
+    pub start_refusals: Vec<Mistake>,
     /// The bridges, in the order of the settings.
     pub bridges: Vec<Bridge>,
 }
@@ -144,6 +146,8 @@ pub struct Program {
     pub target: Target,
     /// The broker that it tries when the first one does not answer.
     pub second_target: Option<Target>,
+    /// For each of the two targets, the index of the listener that its address names.
+    pub listeners: [u16; 2],
     /// Whether it does not run until it is started.
     pub spare: bool,
     pub link: Link,
@@ -153,6 +157,12 @@ impl Program {
     /// The brokers that it may connect to.
     pub fn targets(&self) -> impl Iterator<Item = &Target> {
         std::iter::once(&self.target).chain(&self.second_target)
+    }
+
+    /// Its targets, each with its listener.
+    pub fn destinations(&self) -> impl Iterator<Item = Destination> {
+        let targets = self.targets().cloned().zip(self.listeners);
+        targets.map(|(target, listener)| Destination { target, listener: listener.into() })
     }
 
     /// As [`System::new_program`]. `target` is the node to which it connects.
@@ -185,6 +195,15 @@ pub enum Target {
     Node(NodeName),
     /// A broker that is not part of the system.
     Outside(Address),
+}
+
+/// A [`Target`], and which of its listeners a client connects to. Each listener can have its own
+/// logins, ACL and limits.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Destination {
+    pub target: Target,
+    /// The index in [`Broker::listen`]; 0 for any other target.
+    pub listener: usize,
 }
 
 /// The place of a node in a [`System`].
@@ -344,7 +363,7 @@ impl System {
         self.standbys().into_iter().chain(nodes).collect()
     }
 
-    /// The access lists of brokers that do not report what they refuse. Lists for single listeners are not among them.
+    /// The ACLs at the first listeners of brokers that do not report what they refuse.
     pub fn access_lists(&self) -> Vec<(HostName, Acl)> {
         let brokers = self.brokers().filter(|(.., broker)| broker.engine != Engine::Native);
         let lists = brokers.filter_map(|(_, host, broker)| {
@@ -499,6 +518,12 @@ impl System {
         }
     }
 
+    /// Where a bridge or a standby with this address connects.
+    pub fn destination(&self, address: &Address) -> Destination {
+        let listener = Addresses::of(&self.hosts).listener_index(&self.hosts, address).into();
+        Destination { target: self.broker_at(address), listener }
+    }
+
     /// A new process of a program, which knows nothing yet. `seed` differs from process to process.
     #[must_use]
     pub fn new_program(&self, program: &Program, seed: u64) -> Box<dyn program::Program> {
@@ -559,6 +584,24 @@ impl Broker {
     #[must_use]
     pub fn listens_at(&self, address: &Address) -> bool {
         address.is_loopback() && self.listen.iter().any(|listen| listen.port() == address.port)
+    }
+
+    /// The index of its listener with this port in the config file; 0 if there is none.
+    pub fn listener_at(&self, port: u16) -> u16 {
+        let mut listeners = (0..=u16::MAX).zip(&self.listen);
+        listeners.find(|(_, listen)| listen.port() == port).map_or(0, |(index, _)| index)
+    }
+
+    /// The port by which its settings know the listener with this index, for a program or a bridge
+    /// of the lab. The first listener has none: its rules are the common ones, and the lab's clients
+    /// see its topics without a mount point.
+    pub fn port_of_rules(&self, listener: usize) -> Option<u16> {
+        if listener == 0 { None } else { self.listen.get(listener).map(SocketAddr::port) }
+    }
+
+    /// The port of the listener with this index, if its ACL differs from that of the first one.
+    pub fn port_with_own_acl(&self, listener: usize) -> Option<u16> {
+        self.port_of_rules(listener).filter(|port| self.settings.access.has_own_acl(*port))
     }
 
     /// Whether its listener at this port is for HTTP.

@@ -25,12 +25,13 @@ pub enum RunningBroker {
 }
 
 impl RunningBroker {
-    /// The target for the cable of a public port, given by the port's index.
-    pub fn target(&self, port: usize) -> Target {
+    /// The target for a cable to the listener with this index. `port` is the one by which the settings
+    /// of the native broker know that listener.
+    pub fn target(&self, listener: usize, port: Option<u16>) -> Target {
         match self {
-            Self::Native(broker) => Target::Local(broker.local_connector()),
+            Self::Native(broker) => Target::Local(broker.local_connector(), port),
             Self::Process { addresses, .. } => {
-                let address = addresses.get(port).or(addresses.first()).copied();
+                let address = addresses.get(listener).or(addresses.first()).copied();
                 address.map_or(Target::Nowhere, Target::Addr)
             }
             Self::Remote(target) => target.clone(),

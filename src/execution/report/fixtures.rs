@@ -54,7 +54,7 @@ impl TraceWriter {
     /// A program connects to board1.
     pub(crate) fn connect(&mut self, connection: u64, name: &str, level: ProtocolLevel) {
         let dialer = Some(Endpoint::Program(NodeName::new(name)));
-        let ends = CableEnds { cable: CableName::new(name), dialer, target: board1() };
+        let ends = CableEnds::new(CableName::new(name), dialer, board1());
         self.builder.connection_opened(connection, &ends, "client".to_owned());
         let connect = Connect { client_id: ClientId::new(name), ..Connect::unknown(level) };
         self.send(connection, level, &Packet::Connect(Box::new(connect)));

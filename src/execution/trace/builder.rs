@@ -35,6 +35,15 @@ pub struct CableEnds {
     /// The endpoint that dials; none if any client may dial.
     pub dialer: Option<Endpoint>,
     pub target: Endpoint,
+    /// See [`Connection::acl_port`].
+    pub acl_port: Option<u16>,
+}
+
+impl CableEnds {
+    /// A cable to a listener that has no ACL of its own.
+    pub fn new(cable: CableName, dialer: Option<Endpoint>, target: Endpoint) -> Self {
+        Self { cable, dialer, target, acl_port: None }
+    }
 }
 
 /// A packet as the cable saw it, not decoded.
@@ -86,6 +95,7 @@ impl TraceBuilder {
             target: ends.target.clone(),
             client: None,
             balancer: None,
+            acl_port: ends.acl_port,
         };
         self.by_cable.entry(ends.cable.clone()).or_default().insert(number);
         self.connections.insert(
@@ -328,7 +338,7 @@ mod tests {
         let bytes = encode(&Packet::Connect(Box::new(connect.clone())));
         let mut builder = TraceBuilder::default();
         let target = Endpoint::Board(HostName::new("board1"));
-        let ends = CableEnds { cable: CableName::new("cable"), dialer: None, target };
+        let ends = CableEnds::new(CableName::new("cable"), None, target);
         builder.connection_opened(1, &ends, "peer".to_owned());
         let observed = ObservedPacket::arrived(Direction::Out, Duration::ZERO, bytes);
         let Some(Event::Packet(event)) = builder.packet(1, observed) else { panic!("a packet") };
@@ -347,7 +357,7 @@ mod tests {
         let balancer = Endpoint::Balancer(NodeName::new("balancer"));
         let check = |dialer: Option<Endpoint>, target: Endpoint| {
             let mut builder = TraceBuilder::default();
-            let ends = CableEnds { cable: CableName::new("cable"), dialer, target };
+            let ends = CableEnds::new(CableName::new("cable"), dialer, target);
             builder.connection_opened(1, &ends, "peer".to_owned());
             let packets = builder.waiting_packets(1, Direction::Out, &waiting);
             let texts: Vec<_> = packets.iter().map(PacketEvent::describe).collect();

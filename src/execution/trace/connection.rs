@@ -21,6 +21,10 @@ pub struct Connection {
     /// The balancer that forwards the connection, and its cable to the target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub balancer: Option<(NodeName, CableName)>,
+    /// The port of the target's listener in its config file, if that has another ACL than the first
+    /// listener.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acl_port: Option<u16>,
 }
 
 impl Connection {

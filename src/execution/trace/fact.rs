@@ -183,6 +183,10 @@ pub struct SystemFacts {
     /// The ACLs of native brokers. The others are in an event of their own.
     #[serde(default)]
     pub access_lists: BTreeMap<HostName, Acl>,
+    /// The listeners whose ACL differs from that of their broker's first one, by their ports. `None`
+    /// allows everything.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub listener_acls: BTreeMap<HostName, Vec<(u16, Option<Acl>)>>,
     /// The `max_queued_messages` of each mosquitto that has such a limit.
     #[serde(default)]
     pub queue_limits: BTreeMap<HostName, u64>,
@@ -296,6 +300,12 @@ impl SystemFacts {
         facts
     }
 
+    /// The ACL of a listener that has [one of its own](super::Connection::acl_port).
+    pub(crate) fn listener_acl(&self, broker: &Endpoint, port: u16) -> Option<&Acl> {
+        let listeners = self.listener_acls.get(broker.as_board()?)?;
+        listeners.iter().find(|(other, _)| *other == port)?.1.as_ref()
+    }
+
     /// Adds the settings that decide who gets the messages of a broker.
     fn add_routing(&mut self, board: &HostName, broker: &Broker) {
         let settings = &broker.settings;
@@ -308,6 +318,14 @@ impl SystemFacts {
             && let Some(acl) = &settings.access.common.acl
         {
             self.access_lists.insert(board.clone(), acl.clone());
+        }
+        for (port, access) in &settings.access.by_port {
+            if settings.access.has_own_acl(*port) {
+                self.listener_acls
+                    .entry(board.clone())
+                    .or_default()
+                    .push((*port, access.acl.clone()));
+            }
         }
         if broker.engine == Engine::Mosquitto && settings.limits.max_queued_messages > 0 {
             self.queue_limits.insert(board.clone(), settings.limits.max_queued_messages as u64);

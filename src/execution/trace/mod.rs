@@ -94,7 +94,7 @@ mod tests {
     fn packet() -> Event {
         let mut builder = TraceBuilder::default();
         let cable = CableName::new("c");
-        let ends = CableEnds { cable, dialer: None, target: Endpoint::Outside("b".to_owned()) };
+        let ends = CableEnds::new(cable, None, Endpoint::Outside("b".to_owned()));
         builder.connection_opened(1, &ends, "a".to_owned());
         let bytes = Bytes::from_static(&[0xc0, 0]);
         let observed = ObservedPacket::arrived(Direction::Out, Duration::ZERO, bytes);

@@ -148,7 +148,7 @@ mod tests {
     fn recorded(stream: &[u8]) -> Vec<PacketEvent> {
         let mut builder = TraceBuilder::default();
         let target = Endpoint::Board(HostName::new("board1"));
-        let ends = CableEnds { cable: CableName::new("cable"), dialer: None, target };
+        let ends = CableEnds::new(CableName::new("cable"), None, target);
         builder.connection_opened(1, &ends, "peer".to_owned());
         let events =
             builder.bytes_forwarded(1, Direction::Out, Duration::ZERO, &stream.to_vec().into());

@@ -15,6 +15,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use twinboard_configuration::conf::rumqttd;
 use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::{
     BridgeRule, ClientId, Direction, QoS, Topic, TopicIndex, TopicSet,
 };
@@ -225,9 +226,12 @@ fn harmless_reason(
                 .to_owned(),
         );
     }
-    if is_any_refused_for(at_local, &bridge.local_session)
-        || is_any_refused_for(at_remote, &bridge.remote_session)
-    {
+    let mut refusals = refusals_for(at_local, &bridge.local_session);
+    refusals.extend(refusals_for(at_remote, &bridge.remote_session));
+    if refusals.contains(&DropReason::Internal) {
+        return Some("an HTTP request has published a message only for its own broker".to_owned());
+    }
+    if !refusals.is_empty() {
         return Some(
             "a limit refused some messages; the bridge sends them again when it next connects"
                 .to_owned(),
@@ -269,13 +273,14 @@ fn has_retained_qos0(messages: &[&Message]) -> bool {
     messages.iter().any(|message| message.retain && message.qos == QoS::AtMostOnce)
 }
 
-/// Whether the broker has reported that it will not send one of these messages to `client`.
-fn is_any_refused_for(messages: &[&Message], client: &ClientId) -> bool {
-    messages
-        .iter()
-        .flat_map(|message| &message.deliveries)
-        .filter(|delivery| delivery.to.client == *client)
-        .any(|delivery| matches!(delivery.progress, DeliveryProgress::Refused(_)))
+/// The reasons with which the broker has reported that it will not send these messages to `client`.
+fn refusals_for(messages: &[&Message], client: &ClientId) -> Vec<DropReason> {
+    let deliveries = messages.iter().flat_map(|message| &message.deliveries);
+    let refusals = deliveries.filter_map(|delivery| match delivery.progress {
+        DeliveryProgress::Refused(reason) if delivery.to.client == *client => Some(reason),
+        _ => None,
+    });
+    refusals.collect()
 }
 
 fn not_connected(bridge: &BridgeFacts) -> String {

@@ -98,7 +98,7 @@ impl WatchedBrokers {
         for (index, (address, local_address)) in addresses.iter().enumerate() {
             let name = CableName::new(&address.to_string());
             let target = Endpoint::Outside(address.to_string());
-            let cable_ends = Arc::new(CableEnds { cable: name.clone(), dialer: None, target });
+            let cable_ends = Arc::new(CableEnds::new(name.clone(), None, target));
             let observer = Observer {
                 clock,
                 connection_counter: Arc::clone(&connection_counter),

@@ -231,6 +231,9 @@ pub enum DropReason {
     BridgeFull,
     /// Its sender has more messages in flight than mosquitto takes.
     InFlight,
+    /// The session is that of a bridge, and an HTTP request has published the message only for this
+    /// broker. This is reported only with the trace on.
+    Internal,
 }
 
 /// A sentence, such as "card1_monitor connected and resumes its session".
@@ -380,6 +383,7 @@ impl fmt::Display for DropReason {
             Self::InFlight => "more are in flight than max_inflight_messages",
             Self::Store => "the store does not take anything",
             Self::Memory => "memory_limit is reached",
+            Self::Internal => "its HTTP request names the broker `internal`",
             Self::BridgeFull => "the queue of a bridge is full",
         })
     }

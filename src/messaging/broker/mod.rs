@@ -146,7 +146,8 @@ pub struct Broker {
     is_stopping: bool,
 
     /// Messages for bridges whose publishers wait until the remote broker has them.
-    awaited_deliveries: HashMap<MessageId, ConnId>,
+    awaited_deliveries: HashMap<(SessionKey, MessageId), ConnId>,
+    request: Option<connections::http_requests::Request>,
     /// When [`Timer::Retained`] is due.
     retained_timer_at: Option<Duration>,
     next_message: u64,

@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! CONNECT, CONNACK: a user property has each machine's role and its number of starts
+//! CONNECT: the password is `standby_secret`, if there is one
 //! PUBLISH (QoS 0): pieces of a stream of messages; a count shows a lost packet
 //! ```
 //!
@@ -71,11 +72,13 @@ impl Introduction {
         Some(Self { start_count: start_count.parse().ok()?, claim })
     }
 
-    pub(super) fn to_connect(self) -> Packet {
+    pub(super) fn to_connect(self, secret: &str) -> Packet {
+        let password = Bytes::copy_from_slice(secret.as_bytes());
         Packet::Connect(Box::new(Connect {
             level: ProtocolLevel::V5,
             client_id: ClientId::new(TOPIC),
             clean_start: true,
+            password: if secret.is_empty() { None } else { Some(password) },
             properties: self.to_properties(),
             ..Connect::default()
         }))

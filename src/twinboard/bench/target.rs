@@ -294,10 +294,10 @@ impl Target {
             _ => "max_subscriptions_per_client 0".to_owned(),
         });
         if let Some(standby) = standby {
-            lines.push(format!("standby {standby}"));
+            lines.push(format!("standby {standby}\nwithout_standby alone"));
         }
         if let Some(primary) = standby_of {
-            lines.push(format!("standby_of {primary}"));
+            lines.push(format!("standby_of {primary}\nwithout_standby alone"));
         }
         if let Some(to) = bridge_to {
             lines.push(format!("connection bench\naddress {to}\nremote_clientid bench"));

@@ -4,7 +4,7 @@
 //! `net`. Then it only handles signals, of which SIGHUP reloads the configuration.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +13,9 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use parking_lot::Mutex;
 use time::UtcOffset;
-use twinboard_configuration::conf::environment;
 use twinboard_configuration::conf::mosquitto::log::LogType;
-use twinboard_configuration::conf::mosquitto::{Config, Listener};
+use twinboard_configuration::conf::mosquitto::{Config, Listener, Start};
+use twinboard_configuration::conf::{ConfError, environment};
 use twinboard_configuration::system::{all_listen_addresses, listen_address};
 use twinboard_execution::world::live::seed;
 use twinboard_messaging::broker::{Access, StoredState};
@@ -55,14 +55,10 @@ pub(crate) struct Broker {
 /// its log.
 pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let mut conf = match &args.config_file {
-        Some(file) => Config::load(file, &open::host_name())?,
+        Some(file) => load(file)?,
         None => conf_from_environment()?,
     };
     conf.notes.iter().for_each(output::mistake);
-    // On standard error, because the log may go to a file or nowhere.
-    if let Some(why) = conf.fail_closed() {
-        errln!("warning: {why}");
-    }
     let log = Log::open(conf.log.clone(), args.verbose, offset);
     conf.settings.trace = log.is_enabled(LogType::Debug);
     // The broker has one thread, and its store another. With more threads, each packet would have
@@ -70,6 +66,17 @@ pub(crate) fn broker(args: &Broker, offset: UtcOffset) -> anyhow::Result<ExitCod
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(serve(args, conf, log))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Reads a config file with which this process may run a broker.
+fn load(file: &Path) -> Result<Config, ConfError> {
+    #[cfg(unix)]
+    let is_root = rustix::process::geteuid().is_root();
+    #[cfg(not(unix))]
+    let is_root = false;
+    let conf = Config::load(file, &open::host_name())?;
+    conf.check_start(if is_root { Start::DaemonAsRoot } else { Start::Daemon })?;
+    Ok(conf)
 }
 
 /// The configuration that environment variables describe, or else the default one.
@@ -244,7 +251,7 @@ type SharedLog = Arc<Mutex<Log>>;
 /// Reads the configuration again, and applies its limits and log options; `started` is the
 /// configuration from the start. Always reopens the log's files.
 fn reload(args: &Broker, started: &Config, first_port: u16, handle: &BrokerHandle, log: &mut Log) {
-    let read = args.config_file.as_ref().map(|file| Config::load(file, &open::host_name()));
+    let read = args.config_file.as_deref().map(load);
     let log_options = match &read {
         Some(Ok(conf)) => conf.log.clone(),
         Some(Err(_)) | None => log.options.clone(),
@@ -261,8 +268,8 @@ fn reload(args: &Broker, started: &Config, first_port: u16, handle: &BrokerHandl
     }
 }
 
-/// Gives the running broker a reloaded configuration, unless it has security options that this
-/// broker cannot enforce while a port is open to the network.
+/// Gives the running broker a reloaded configuration, unless a link that it has started without a
+/// secret would pass by the new rules.
 fn apply_conf(
     started: &Config,
     mut conf: Config,
@@ -270,16 +277,13 @@ fn apply_conf(
     handle: &BrokerHandle,
     log: &mut Log,
 ) {
-    let is_on_network = started.reach().iter().any(|port| port.from_network);
-    if let Some(why) = conf.unenforced_security()
-        && is_on_network
-    {
+    if let Some(link) = started.link_that_stays_open(&conf) {
         let text = format!(
-            "SIGHUP: the settings stay as they are, because a port is open to the network\n{why}"
+            "SIGHUP: the settings stay as they are, because the broker has started without `{link}`: \
+             restart it"
         );
         return log.line(LogType::Error, &text);
     }
-    conf.fail_closed();
     for option in needs_restart(started, &conf) {
         let text = format!("SIGHUP: the change of `{option}` needs a restart");
         log.line(LogType::Warning, &text);

@@ -50,7 +50,7 @@ pub(crate) fn run(args: &Cable) -> anyhow::Result<ExitCode> {
     runtime.block_on(async {
         let broker = args.config_file.as_deref().map(start_broker).transpose()?;
         let target = match (&broker, args.to) {
-            (Some(broker), _) => Target::Local(broker.local_connector()),
+            (Some(broker), _) => Target::Local(broker.local_connector(), None),
             (None, Some(address)) => Target::Addr(address),
             (None, None) => Target::Nowhere,
         };

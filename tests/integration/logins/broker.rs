@@ -20,12 +20,19 @@ pub struct Broker {
 impl Broker {
     /// Starts with a config file. Its `password_file users` has `ann` with the password `s3cret`, and the key `s3cret-key`.
     pub fn with_config(folder: &Path, config: &str) -> Self {
+        Self::start(&mut Self::command_for(folder, config))
+    }
+
+    /// Writes the files of [`Self::with_config`], and returns the command for them.
+    pub fn command_for(folder: &Path, config: &str) -> Command {
         let users = [("ann", "s3cret"), ("s3cret-key", "")].map(|(name, password)| {
             format!("{name}:{}\n", PasswordHash::quick(password.as_bytes()))
         });
         std::fs::write(folder.join("users"), users.concat()).expect("a file");
         std::fs::write(folder.join("broker.conf"), config).expect("a file");
-        Self::start(command(folder).args(["-c", "broker.conf"]))
+        let mut command = command(folder);
+        command.args(["-c", "broker.conf"]);
+        command
     }
 
     /// Starts the command, and waits until all its ports are open.
@@ -38,7 +45,7 @@ impl Broker {
             log.lines().map_while(Result::ok).try_for_each(|line| sender.send(line))
         });
         let mut broker = Self { child, lines, log: String::new() };
-        broker.wait_for("listening on");
+        broker.wait_for("TLS, for ");
         broker
     }
 
@@ -57,11 +64,11 @@ impl Broker {
     }
 
     #[cfg(unix)]
-    pub fn reload(&mut self) {
+    pub fn reload(&mut self, answer: &str) {
         self.log.clear();
         let sent = Command::new("kill").args(["-HUP", &self.child.id().to_string()]).status();
         assert!(sent.expect("kill starts").success());
-        self.wait_for("the configuration was read again");
+        self.wait_for(answer);
     }
 }
 

@@ -1,8 +1,8 @@
 //! The logins that a config file sets up.
 
 use twinboard::broker::http::PROPERTY;
+use twinboard::mqtt::Properties;
 use twinboard::mqtt::packet::{Connect, ProtocolLevel};
-use twinboard::mqtt::{Properties, Property};
 
 use super::broker::Broker;
 use super::wire::{
@@ -13,7 +13,7 @@ use crate::common::process::free_port;
 const TLS: &str = "certfile server.crt\nkeyfile server.key";
 
 /// Listeners on free ports of the loopback, each with its options.
-fn listeners<const N: usize>(options: [&str; N]) -> ([u16; N], String) {
+pub fn listeners<const N: usize>(options: [&str; N]) -> ([u16; N], String) {
     let ports = options.map(|_| free_port());
     let sections = ports.iter().zip(options);
     (
@@ -150,7 +150,9 @@ fn the_log_says_who_can_connect_to_each_port() {
         "port {closed_tls} (MQTT with TLS, for this machine only) refuses every client"
     ));
     assert_eq!(mqtt(authority.tls(closed_tls, Some(&authority.sign("ann"))), ""), REFUSED);
-    broker.wait_for(&format!("MQTT needs a login, but HTTP does not: port {requests} "));
+    broker.wait_for(&format!(
+        "port {requests} (HTTP without TLS, for this machine only) accepts every client"
+    ));
     assert!(!broker.log.contains("the broker refuses"), "{}", broker.log);
 }
 
@@ -165,7 +167,7 @@ fn a_listener_that_is_removed_from_the_file_does_not_become_open() {
         format!("per_listener_settings true\nlistener {open} 127.0.0.1\nallow_anonymous true");
     for config in [&*rest, ""] {
         std::fs::write(folder.path().join("broker.conf"), config).expect("a file");
-        broker.reload();
+        broker.reload("the configuration was read again");
         broker
             .wait_for(&format!("port {locked} (MQTT without TLS, for this machine only) refuses"));
         assert_eq!(mqtt(tcp(locked), ""), REFUSED, "{config}");
@@ -200,20 +202,4 @@ fn bridges_and_peers_log_in_with_a_password() {
     for line in expected {
         hub.wait_for(&line);
     }
-}
-
-#[test]
-fn a_node_logs_in_with_the_secret_of_the_cluster() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let cluster = format!(
-        "cluster_node one\ncluster_secret s3cret\ncluster_listener {} 127.0.0.1",
-        free_port()
-    );
-    let ([port], config) = listeners([&cluster]);
-    let _broker = Broker::with_config(folder.path(), &config);
-    let found = ["two:s3cret", "two:wrong", ""].map(|login| {
-        let properties = Properties::of(&[Property::UserProperty("twinboard-peer", "true")]);
-        answer_to(tcp(port), Connect { properties, ..connect(ProtocolLevel::V5, login) })
-    });
-    assert_eq!(found, [ACCEPTED, Some(0x87), Some(0x87)]);
 }

@@ -1,4 +1,4 @@
-//! What `run` and `check` say about engines that check no logins.
+//! What `run` and `check` say about boards that cannot enforce their logins.
 
 use std::process::Command;
 
@@ -22,11 +22,26 @@ fn output(arguments: &str, board: &str, config: &str) -> String {
 }
 
 #[test]
-fn a_run_says_that_rumqttd_accepts_every_client() {
+fn rumqttd_does_not_start_with_a_file_that_refuses_anonymous_clients() {
     let said =
         output("run lab --ports auto --data data --engine rumqttd", "", "allow_anonymous false");
     assert!(said.contains("b.conf:2: rumqttd accepts every client"), "{said}");
-    assert!(said.contains("PASSED") && !said.contains("refuses every client"), "{said}");
+    assert!(said.contains("write `allow_anonymous true`"), "{said}");
+    assert!(!said.contains("PASSED") && !said.contains("refuses every client"), "{said}");
+}
+
+#[test]
+fn a_board_does_not_start_with_a_way_in_that_passes_by_its_logins() {
+    for (lines, expected) in [
+        ("plugin dynamic_security.so", "b.conf:3: Twinboard's broker cannot load this plugin"),
+        ("standby 127.0.0.1:1\nclientid_prefixes g\npersistence true", "`standby_secret TEXT`"),
+    ] {
+        let config = format!("allow_anonymous true\n{lines}");
+        let said = output("run lab --ports auto --data data", "", &config);
+        assert!(said.contains(expected) && !said.contains("PASSED"), "{said}");
+        let said = output("check lab", "", &config);
+        assert!(said.contains(expected.trim_start_matches("b.conf:3: ")), "{said}");
+    }
 }
 
 #[test]

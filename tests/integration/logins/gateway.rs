@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::broker::{Broker, command};
-use super::wire::{ACCEPTED, Authority, REFUSED, assert_key_gets, http, mqtt, tcp};
+use super::wire::{ACCEPTED, Authority, REFUSED, assert_key_gets, http, mqtt, publish, tcp};
 use crate::common::process::free_port;
 
 /// A gateway on the loopback with these variables, and its ports for MQTT and HTTP.
@@ -66,14 +66,12 @@ fn a_gateway_without_logins_says_that_it_is_open() {
 fn a_disabled_broker_says_so_and_refuses_what_no_bridge_takes() {
     let far_port = free_port().to_string();
     let bridge = [("MQTT_PLANT_HOST", "127.0.0.1"), ("MQTT_PLANT_PORT", &far_port)];
-    for (is_enabled, default, status) in [(true, "", 200), (false, "", 503), (false, "plant", 200)]
-    {
+    for (is_enabled, status) in [(true, 200), (false, 503)] {
         let folder = tempfile::tempdir().expect("a folder");
         let (mut command, _, http_port) = gateway(folder.path(), &bridge);
         command.env("MQTT_BROKER_ENABLED", is_enabled.to_string());
-        command.env("MQTT_DEFAULT_CONNECTION", default);
         let broker = Broker::start(&mut command);
-        assert_eq!(http(tcp(http_port), "POST /publish", ""), Some(status), "{default}");
+        assert_eq!(http(tcp(http_port), "POST /publish", ""), Some(status));
         for path in ["/status", "/broker/status"] {
             let (mut stream, mut answer) = (tcp(http_port), String::new());
             write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("it reads");
@@ -81,6 +79,47 @@ fn a_disabled_broker_says_so_and_refuses_what_no_bridge_takes() {
             assert!(answer.contains(&format!("\"running\":{is_enabled}")), "{answer}");
         }
         broker.end();
+    }
+}
+
+#[test]
+fn without_keys_a_request_needs_the_login_of_mqtt() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (mut command, _, port) =
+        gateway(folder.path(), &[("MQTT_BROKER_CREDENTIALS", "ann:s3cret")]);
+    let _broker = Broker::start(&mut command);
+    assert_eq!(http(tcp(port), "POST /publish", ""), Some(401));
+    assert_key_gets(|| tcp(port), "ann:wrong", 401);
+    assert_key_gets(|| tcp(port), "ann:s3cret", 200);
+}
+
+#[test]
+fn the_status_200_means_that_the_named_broker_has_the_message() {
+    for is_enabled in [true, false] {
+        let [folder, far_folder] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+        let (mut command, far_port, _) = gateway(far_folder.path(), &[]);
+        let mut far = Broker::start(&mut command);
+        let (mut command, _, port) = gateway(
+            folder.path(),
+            &[
+                ("MQTT_BROKER_ENABLED", &is_enabled.to_string()),
+                ("MQTT_DEFAULT_CONNECTION", "plant"),
+                ("MQTT_PLANT_HOST", "127.0.0.1"),
+                ("MQTT_PLANT_PORT", &far_port.to_string()),
+                ("MQTT_PLANT_CLEAN_SESSION", "true"),
+            ],
+        );
+        let mut broker = Broker::start(&mut command);
+        broker.wait_for("plant is connected");
+        let internal = publish(port, r#"{"topic": "private", "broker": "internal"}"#);
+        assert_eq!(internal, Some(if is_enabled { 200 } else { 503 }));
+        assert_eq!(publish(port, r#"{"topic": "public"}"#), Some(200));
+        far.wait_for("public");
+        assert!(!far.end().contains("private"));
+        broker.wait_for("plant is not connected");
+        for qos in 0..=2 {
+            assert_eq!(publish(port, &format!(r#"{{"topic": "a", "qos": {qos}}}"#)), Some(503));
+        }
     }
 }
 
@@ -110,7 +149,6 @@ fn a_bridge_logs_in_to_another_gateway_over_tls() {
         ],
     );
     let mut hub = Broker::start(&mut command);
-    hub.wait_for("MQTT needs a login, but HTTP does not");
     assert_eq!(mqtt(tcp(port), "ann:s3cret"), None, "there is no MQTT without TLS");
     for (id, user, password, expected) in [
         ("right", "ann", "\"s3cret\"", "right connected"),

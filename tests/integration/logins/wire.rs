@@ -69,8 +69,17 @@ pub fn websocket(stream: impl Read + Write, login: &str) -> Option<u8> {
 }
 
 /// The status of a request for `METHOD PATH`; none if there is no answer. `header` is empty or a whole line.
-pub fn http(mut stream: impl Read + Write, target: &str, header: &str) -> Option<u16> {
+pub fn http(stream: impl Read + Write, target: &str, header: &str) -> Option<u16> {
     let body = if target.starts_with("POST") { r#"{"topic": "a"}"# } else { "" };
+    request(stream, target, header, body)
+}
+
+/// The status of `POST /publish` with this body, and without a login.
+pub fn publish(port: u16, body: &str) -> Option<u16> {
+    request(tcp(port), "POST /publish", "", body)
+}
+
+fn request(mut stream: impl Read + Write, target: &str, header: &str, body: &str) -> Option<u16> {
     let request = format!(
         "{target} HTTP/1.1\r\nHost: localhost\r\n{header}Content-Type: application/json\r\n\
          Content-Length: {}\r\n\r\n{body}",

@@ -60,6 +60,40 @@ fn other_variables_open_no_port() {
     assert_eq!(config.ports(), [8080]);
 }
 
+/// Each listener with its address, and whether it needs a login and has TLS.
+#[test]
+fn no_port_is_more_open_than_its_variables_say() {
+    const LOGIN: &str = "MQTT_BROKER_CREDENTIALS=a:1";
+    const TLS: &str = "MQTT_BROKER_TLS_CERT_FILE=c|MQTT_BROKER_TLS_KEY_FILE=k";
+    for (text, expected) in [
+        ("", "localhost:8080"),
+        ("MQTT_BROKER_AUTH_ENABLED=false|MQTT_BROKER_TLS_ENABLED=no", "localhost:8080"),
+        ("MQTT_BROKER_ENABLED=false|MQTT_BROKER_HOST=0.0.0.0", "localhost:8080"),
+        ("API_KEY_ENABLED=false", "localhost:8080"),
+        ("MQTT_BROKER_HTTP_HOST=0.0.0.0", "0.0.0.0:8080"),
+        ("API_KEYS=k", "*:8080 login"),
+        ("MQTT_BROKER_ENABLED=true", "*:1883, *:8080"),
+        ("MQTT_BROKER_HOST=127.0.0.1", "127.0.0.1:1883, 127.0.0.1:8080"),
+        ("MQTT_BROKER_HOST=10.0.0.1|API_KEYS=k", "10.0.0.1:1883, 10.0.0.1:8080 login"),
+        ("MQTT_BROKER_HOST=127.0.0.1|MQTT_BROKER_HTTP_HOST=::", "127.0.0.1:1883, :::8080"),
+        (LOGIN, "*:1883 login, *:8080 login"),
+        (&format!("{LOGIN}|{TLS}"), "*:1883 login TLS, *:8080 login TLS"),
+        (&format!("{LOGIN}|API_KEY_ENABLED=false"), "*:1883 login, *:8080"),
+        (&format!("{LOGIN}|MQTT_BROKER_ENABLED=false"), "*:8080 login"),
+    ] {
+        let all = variables(&format!("MQTT_DEFAULT_CONNECTION=far|MQTT_FAR_HOST=far|{text}"));
+        let (config, _) = read(&all, "host").expect("a gateway").expect(text);
+        let listeners = config.listeners.iter().map(|listener| {
+            let address = listener.bind_address.as_deref().unwrap_or("*");
+            let is_open = config.settings.access.at(Some(listener.port)).allow_anonymous;
+            let login = if is_open { "" } else { " login" };
+            let tls = if listener.transport.tls.is_some() { " TLS" } else { "" };
+            format!("{address}:{}{login}{tls}", listener.port)
+        });
+        assert_eq!(listeners.collect::<Vec<_>>().join(", "), expected, "{text}");
+    }
+}
+
 /// Each of these spellings turns a protection on. An empty or missing switch does so, too, if the
 /// keys, logins or certificates are given.
 #[test]

@@ -9,6 +9,7 @@
 //! ```
 
 pub(crate) mod files;
+pub(super) mod ways_in;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -195,8 +196,7 @@ fn rules_per_listener(
         let section = sections.remove(&(listener.index + 1)).unwrap_or_default();
         let access = section.into_access(reader, &[listener.line], has_others);
         if rules.by_port.is_empty() {
-            // In the lab, clients connect through cables, and not to the ports of the file. They
-            // get the rules of the first listener.
+            // A program of the lab that names no port gets the rules of the first listener.
             rules.common = access.clone();
         }
         add_port(reader, &mut rules.by_port, listener, access);

@@ -8,7 +8,8 @@
 //! cluster_listener PORT [ADDRESS]  where nodes find each other, over UDP; default: 7946
 //! ```
 //!
-//! The other nodes connect to the first `listener` of the file.
+//! The other nodes connect to the first `listener` of the file, whose address is also the default
+//! for `cluster_listener`.
 
 use twinboard_messaging::broker::{Address, Cluster};
 
@@ -92,13 +93,15 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
                     ordinary clients";
         let help = "add the same `cluster_secret TEXT` at all nodes";
         reader.add_mistake(&line, Mistake::new(what).with_help(help));
-    } else if options.secret.is_none() {
-        let what = "without a secret, every program that reaches this node can join the cluster";
-        reader.note(&line, what.to_owned());
     }
-    let listener = Listener::new(GOSSIP_PORT, None, line.number);
-    reader.config.discovery =
-        Some(Discovery { listener: options.listener.unwrap_or(listener), seeds: options.seeds });
+    let mut listener = options.listener.unwrap_or(Listener::new(GOSSIP_PORT, None, line.number));
+    if listener.bind_address.is_none() {
+        listener.bind_address = match reader.config.listeners.first() {
+            Some(first) => first.bind_address.clone(),
+            None => Some("localhost".to_owned()),
+        };
+    }
+    reader.config.discovery = Some(Discovery { listener, seeds: options.seeds });
     reader.config.settings.cluster = Some(Cluster {
         node: options.node.unwrap_or_else(|| reader.host.to_owned()),
         secret: options.secret.unwrap_or_default(),

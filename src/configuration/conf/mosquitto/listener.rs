@@ -551,8 +551,8 @@ impl Listeners {
         self.on_tcp().any(|listener| listener.port == DEFAULT_PORT)
     }
 
-    /// Gives each listener its limits. In the lab, clients connect through cables, and not to these
-    /// ports: they get the limits of the first listener.
+    /// Gives each listener its limits. A program of the lab that names no port gets those of the
+    /// first listener.
     fn set_limits(&self, settings: &mut Settings) {
         let common = settings.limits.clone();
         let limits_of = |listener: usize| {

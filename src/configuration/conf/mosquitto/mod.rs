@@ -51,6 +51,7 @@ mod tests;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub use access::ways_in::{Start, StartRefusal};
 pub use address::DEFAULT_PORT;
 pub(crate) use address::TLS_PORT;
 pub use address::address;
@@ -149,6 +150,8 @@ pub struct Config {
     /// Hints about a file that works: old options, options without effect, and times that were
     /// changed. In the order of the lines.
     pub notes: Vec<Mistake>,
+    /// See [`Self::check_start`].
+    pub start_refusals: Vec<StartRefusal>,
 }
 
 impl Default for Config {
@@ -165,6 +168,7 @@ impl Default for Config {
             lines: LineNumbers::default(),
             origins: Origins::default(),
             notes: Vec::new(),
+            start_refusals: Vec::new(),
         }
     }
 }
@@ -327,7 +331,10 @@ impl Config {
             cluster_toml::as_conf(&name, &text, |name| std::env::var(name).ok())?;
         let (mut config, mut mistakes) = Self::read(&name, &text, host);
         // These line numbers refer to the translated text, which the user never sees.
-        mistakes.iter_mut().chain(&mut config.notes).for_each(|mistake| mistake.line = None);
+        let refusals = config.start_refusals.iter_mut().map(|refusal| &mut refusal.mistake);
+        for mistake in mistakes.iter_mut().chain(&mut config.notes).chain(refusals) {
+            mistake.line = None;
+        }
         let labelled =
             |note: Mistake| Mistake { message: format!("warning: {}", note.message), ..note };
         config.notes.extend(warnings.into_iter().map(labelled));

@@ -282,6 +282,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("service_client", Words("ID [because REASON]")).adds().own(),
     broker("standby", Word).adds().own(),
     broker("standby_of", Word).adds().own(),
+    broker("standby_secret", Text).own().secret(),
     broker("takeover_after", Number(1, 3600)).own(),
     broker("wait_for_subscribers", Flag).own(),
     broker("without_standby", Choice(&["alone", "refuse"])).own(),

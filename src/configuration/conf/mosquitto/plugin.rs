@@ -1,8 +1,8 @@
 //! Records the plugins that a config file loads, and guesses from their file names what they do.
 //!
 //! Twinboard's broker cannot load plugins, but two kinds matter. A persistence plugin counts as
-//! `persistence true`. Any plugin that is not known to be harmless may check logins, so a broker
-//! that runs without it must not be reachable from the network.
+//! `persistence true`. Any plugin that is not known to be harmless may check logins, so the broker
+//! [does not start](super::access::ways_in) with it.
 
 use std::path::{Path, PathBuf};
 
@@ -85,44 +85,6 @@ impl Config {
     pub(crate) fn has_security_plugin(&self) -> bool {
         self.security_plugin_line().is_some()
     }
-
-    /// Why Twinboard's broker must not be reachable from the network with this file; none if it may
-    /// be.
-    #[doc(hidden)]
-    pub fn unenforced_security(&self) -> Option<String> {
-        let plugin = self.origins.settings.plugins.iter().find(|plugin| !plugin.is_harmless())?;
-        let (file, line) = self.at(plugin.line);
-        Some(format!(
-            "{file}:{line}: Twinboard cannot load the plugin `{}`, which may decide who can \
-             connect",
-            plugin.name
-        ))
-    }
-
-    /// Moves all listeners to the loopback if a plugin's checks
-    /// [are not enforced](Self::unenforced_security). Returns a message for the user if a listener
-    /// was moved.
-    #[doc(hidden)]
-    pub fn fail_closed(&mut self) -> Option<String> {
-        let why = self.unenforced_security()?;
-        let mut is_moved = false;
-        for listener in &mut self.listeners {
-            if listener
-                .bind_address
-                .as_deref()
-                .is_some_and(twinboard_messaging::broker::is_loopback)
-            {
-                continue;
-            }
-            let is_ipv6 = listener.bind_address.as_ref().is_some_and(|host| host.contains(':'));
-            listener.bind_address = Some(if is_ipv6 { "::1" } else { "127.0.0.1" }.to_owned());
-            is_moved = true;
-        }
-        if !is_moved {
-            return None;
-        }
-        Some(format!("{why}, so the broker listens only on the loopback"))
-    }
 }
 
 /// Notes a line that loads a plugin, or that gives it an option.
@@ -174,25 +136,6 @@ mod tests {
 
     fn read(text: &str) -> Config {
         Config::read("a.conf", text, "host").0
-    }
-
-    #[test]
-    fn a_plugin_that_may_check_logins_moves_all_listeners_to_the_loopback() {
-        let listeners = "allow_anonymous true\nlistener 1\nlistener 2 10.0.0.1\nlistener 3 ::\nlistener 4 localhost";
-        for (plugins, is_closed) in [
-            ("", false),
-            ("plugin /usr/lib/mosquitto_persist_sqlite.so", false),
-            ("plugin_load s C:\\m\\mosquitto_sparkplug_aware.dll", false),
-            ("plugin /usr/lib/mosquitto_dynamic_security.so", true),
-            ("auth_plugin ./go-auth.so", true),
-            ("global_plugin /mosquitto_persist_sqlite/auth.so", true),
-            ("plugin mosquitto_persist_sqlite.so\nplugin_load a persistent_logins.so", true),
-        ] {
-            let mut conf = read(&format!("{listeners}\n{plugins}"));
-            assert_eq!(conf.fail_closed().is_some(), is_closed, "{plugins}");
-            let open = conf.reach().iter().filter(|port| port.from_network).count();
-            assert_eq!(open, if is_closed { 0 } else { 3 }, "{plugins}");
-        }
     }
 
     #[test]

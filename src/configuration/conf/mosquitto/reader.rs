@@ -380,6 +380,7 @@ impl<'a> ConfReader<'a> {
         bridge::finish(&mut self);
         standby::finish(&mut self);
         cluster::finish(&mut self);
+        access::ways_in::finish(&mut self);
         self.tidy_reports();
         self.config.log = self.log.finish();
         (self.config, self.mistakes)

@@ -4,6 +4,7 @@
 //! ```text
 //! standby HOST:PORT             the other machine is this broker's standby
 //! standby_of HOST:PORT          this broker is the standby of the other machine
+//! standby_secret TEXT           the same at both machines
 //! without_standby alone|refuse  whether clients are served while there is only one copy of the state
 //! takeover_after SECONDS        how long the primary may be silent; default: 3
 //! hold_text_clients true|false  whether text clients can connect to a standby, and wait for its takeover
@@ -25,6 +26,7 @@ pub(crate) const ROLES: [&str; 2] = ["standby", "standby_of"];
 pub(super) struct StandbyOptions<'a> {
     /// The other machine, and the `standby` or `standby_of` line that names it.
     other: Option<(Standby, Line<'a>)>,
+    secret: String,
     refuse_alone: bool,
     takeover_after_s: Option<u32>,
     /// The first line with an option that needs a `standby` or `standby_of` line.
@@ -39,6 +41,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
             let standby = Standby {
                 other: address::parse(line.value)?,
                 is_standby: line.option == "standby_of",
+                secret: String::new(),
                 refuse_alone: false,
                 takeover_after_s: 0,
                 cable: String::new(),
@@ -49,6 +52,10 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
                 )
                 .with_help("keep one line with `standby` or `standby_of`"));
             }
+        }
+        "standby_secret" => {
+            options.first.get_or_insert(*line);
+            line.value.clone_into(&mut options.secret);
         }
         "without_standby" => {
             options.first.get_or_insert(*line);
@@ -96,6 +103,7 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
         reader.add_mistake(&line, Mistake::new(what).with_help(help));
     }
     reader.config.settings.standby = Some(Standby {
+        secret: options.secret,
         refuse_alone: options.refuse_alone,
         takeover_after_s: options.takeover_after_s.unwrap_or(3),
         ..standby
@@ -103,19 +111,23 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
 }
 
 /// The mistake in the file of the `partner` that a broker names: exactly one of the two must be the
-/// standby, and the partner's address must lead back.
+/// standby, the partner's address must lead back, and both need the same secret.
 pub(crate) fn misfit(
     (name, own): (&str, &Standby),
     (partner, back): (&str, Option<&Standby>),
-    leads_back: impl FnOnce(&Address) -> bool,
+    leads_back: impl Fn(&Address) -> bool,
 ) -> Option<Mistake> {
     let option = if own.is_standby { "standby" } else { "standby_of" };
     let (why, help) = match back.filter(|back| back.is_standby != own.is_standby) {
-        Some(back) if leads_back(&back.other) => return None,
-        Some(back) => (
+        Some(back) if !leads_back(&back.other) => (
             format!("{partner} has `{option} {}`, but {name} does not listen there", back.other),
             format!("write the address of {name}"),
         ),
+        Some(back) if back.secret != own.secret => (
+            "they have different secrets".to_owned(),
+            "write the same `standby_secret` in both files".to_owned(),
+        ),
+        Some(_) => return None,
         None => (
             "one config file needs `standby HOST:PORT`, and the other one `standby_of HOST:PORT`"
                 .to_owned(),

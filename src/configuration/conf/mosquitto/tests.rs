@@ -723,7 +723,6 @@ fn options_of_a_cluster() {
     assert_eq!(discovery.listener.bind_address.as_deref(), Some("10.0.0.1"));
     for (text, expected) in [
         ("cluster_node a_b\n", "`a_b` is not a valid node name"),
-        ("cluster_node a\n", "without a secret, every program"),
         ("cluster_listener x\n", "`port` takes a number"),
         ("persistence true\nstandby a\ncluster_secret b\n", "a node of a cluster has no standby"),
     ] {

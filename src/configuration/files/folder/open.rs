@@ -149,7 +149,7 @@ impl Folder {
         mistakes.extend(conf_mistakes);
         text.text = joined.text;
         text.origins = joined.origins;
-        crate::conf::compatibility::ignore_logins(engine, text, &mut conf);
+        mistakes.extend(crate::conf::compatibility::check_logins(engine, text, &mut conf));
         crate::conf::compatibility::ignore_limits(engine, &mut conf);
         text.origins.settings = conf.origins.settings.for_broker();
         mistakes.extend(self.leaving_bridges(&conf));

@@ -92,6 +92,19 @@ impl ConfCopy {
         self.ports.iter().find(|(port, _)| *port == old).unwrap_or(&self.ports[0]).1
     }
 
+    /// The copy's port for a bridge to a port of the original. The copy of a bridge has no TLS, so
+    /// in place of a listener with TLS it takes the first one, if that has the same rules.
+    pub(crate) fn port_for_bridge(&self, old: u16) -> u16 {
+        let (port, first) = (self.port(old), self.ports[0].1);
+        if port == first {
+            return port;
+        }
+        let Config { listeners, settings, .. } = self.read().0;
+        let has_tls = listeners.iter().any(|it| it.port == port && it.transport.tls.is_some());
+        let has_same_rules = settings.access.at(Some(port)) == settings.access.at(Some(first));
+        if has_tls && has_same_rules { first } else { port }
+    }
+
     /// The number that a line of the original has in the copy.
     pub(super) fn line_number(&self, in_original: usize) -> Option<usize> {
         Some(self.document.lines().position(|(_, origin)| origin == Some(in_original))? + 1)

@@ -132,7 +132,7 @@ fn move_addresses(
             }
             let address = bridge_address(word)?;
             let port = match broker.lead(&address).broker() {
-                Some((to, port)) => copies[to].port(port),
+                Some((to, port)) => copies[to].port_for_bridge(port),
                 None => *outside
                     .entry(address)
                     .or_insert_with_key(|address| free_port(address.port, taken)),

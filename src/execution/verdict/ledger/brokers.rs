@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use twinboard_configuration::system::HostName;
-use twinboard_messaging::broker::acl::{Acl, Action};
+use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::http;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId, Topic};
 
@@ -134,14 +134,6 @@ impl Brokers {
 
     pub(super) fn access_list(&self, broker: &Endpoint) -> Option<&Acl> {
         self.access_lists.get(broker)
-    }
-
-    /// Whether the ACL of its broker lets a client do this. A broker without a known ACL allows
-    /// everything.
-    pub(super) fn allows(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {
-        let Some(acl) = self.access_lists.get(&client.broker) else { return true };
-        let user = self.find_session(client).and_then(|session| session.user.as_deref());
-        acl.allows(action, topic, &client.client, user)
     }
 
     /// Notes the will in a CONNECT. The empty id stands for all clients without one.

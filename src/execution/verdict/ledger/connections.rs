@@ -370,7 +370,7 @@ impl Ledger {
         let expires_s = expires_s.or_else(|| connect.properties.session_expiry_s());
         let session = self.session(key);
         session.peer = is_peer;
-        session.user.clone_from(&connect.username);
+        (session.user, session.acl_port) = (connect.username.clone(), ends.acl_port);
         // A client without a client id cannot resume its session.
         session.persistent = connect.keeps_session() && ends.client.is_some();
         session.connection = Some(number);

@@ -416,7 +416,16 @@ impl Ledger {
     /// Whether the access list of its broker lets a client do this, if the list is known. Bridges
     /// have no limits at their own broker.
     fn may(&self, client: &SessionKey, action: Action, topic: &Topic) -> bool {
-        self.brokers.allows(client, action, topic) || self.bridges.local(client).is_some()
+        let session = self.find_session(client);
+        let acl = match session.and_then(|session| session.acl_port) {
+            // Such a broker reports what it refuses.
+            Some(_) if self.brokers.reports(&client.broker) => None,
+            Some(port) => self.system.listener_acl(&client.broker, port),
+            None => self.brokers.access_list(&client.broker),
+        };
+        let Some(acl) = acl else { return true };
+        let user = session.and_then(|session| session.user.as_deref());
+        acl.allows(action, topic, &client.client, user) || self.bridges.local(client).is_some()
     }
 
     /// Sets the time, if no entry did.

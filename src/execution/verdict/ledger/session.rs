@@ -35,6 +35,8 @@ pub(crate) type DeliveryKey = (MessageKey, usize);
 pub struct Session {
     /// The user name of its client.
     pub user: Option<String>,
+    /// See [`Connection::acl_port`](crate::trace::Connection::acl_port).
+    pub acl_port: Option<u16>,
     /// Whether it outlives its connection.
     pub persistent: bool,
     /// Session Expiry Interval, in seconds; none if it never expires.

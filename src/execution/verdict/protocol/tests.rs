@@ -299,6 +299,7 @@ fn frozen_broker_may_be_late_until_it_is_thawed() {
         target: Endpoint::Board(HostName::new("board")),
         client: None,
         balancer: None,
+        acl_port: None,
     };
     let board = HostName::new("board");
     let node_action = |action| Event::Node { node: NodeName::new("board"), action };

@@ -121,7 +121,7 @@ impl TestTrace {
     ) -> ConnectionNumber {
         self.last_connection += 1;
         let connection = ConnectionNumber(self.last_connection);
-        let ends = CableEnds { cable: CableName::new(cable), dialer, target: to };
+        let ends = CableEnds::new(CableName::new(cable), dialer, to);
         self.builder.connection_opened(connection.0, &ends, "peer".to_owned());
         self.client_sends(connection, &Packet::Connect(Box::new(connect)));
         connection

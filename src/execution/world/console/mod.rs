@@ -15,6 +15,7 @@ use std::sync::Arc;
 pub use self::transcript::Printed;
 pub(crate) use self::transcript::Run;
 pub(super) use self::transcript::Transcript;
+use twinboard_configuration::conf::mosquitto::DEFAULT_PORT;
 use twinboard_configuration::system::{Node, NodeIndex, NodeName, Program, Role, System, Target};
 use twinboard_messaging::program::console::Line;
 
@@ -40,8 +41,12 @@ pub(super) async fn run<W: WorldBackend>(world: &mut W, text: &str) -> Result<()
             ));
         }
         let host = target.host;
-        let target = Target::Node(world.system().node(target).name.clone());
-        let program = Program { setup, target, second_target: None, spare: true, link: login };
+        let node = world.system().node(target);
+        let port = line.port.unwrap_or(DEFAULT_PORT);
+        let listeners = [node.as_broker().map_or(0, |broker| broker.listener_at(port)), 0];
+        let target = Target::Node(node.name.clone());
+        let program =
+            Program { setup, target, second_target: None, listeners, spare: true, link: login };
         let index = NodeIndex { host, node: system.hosts[host].nodes.len() };
         system.hosts[host].nodes.push(Node { name: name.clone(), role: Role::Program(program) });
         world.replace_programs(Arc::new(system)).await?;

@@ -441,11 +441,11 @@ mod tests {
 
     #[test]
     fn a_program_is_connected_until_its_last_connection_ends() {
-        let ends = CableEnds {
-            cable: CableName::new("monitor"),
-            dialer: Some(Endpoint::Program(NodeName::new("monitor"))),
-            target: Endpoint::Board(HostName::new("board")),
-        };
+        let ends = CableEnds::new(
+            CableName::new("monitor"),
+            Some(Endpoint::Program(NodeName::new("monitor"))),
+            Endpoint::Board(HostName::new("board")),
+        );
         let mut builder = TraceBuilder::default();
         let mut history = History::default();
         let mut is_connected_after = |event: Option<Event>| {

@@ -179,8 +179,8 @@ impl WorldBackend for World {
         {
             self.record_now(Event::Note(why));
         }
-        if let Some(target) = self.node(index).target() {
-            self.set_target(index, &target);
+        if let Some(targets) = self.node(index).targets() {
+            self.set_targets(index, &targets);
             self.retry_programs(index);
             self.follow_brokers().await;
         }
@@ -192,7 +192,7 @@ impl WorldBackend for World {
         // A command must not hide a crash that no snapshot has shown yet.
         self.check_broker(index).await;
         self.awaiting_consent.remove(&self.system.node(index).name);
-        self.set_target(index, &Target::Nowhere);
+        self.set_targets(index, &[]);
         match self.node_mut(index) {
             LiveNode::Broker(broker) => {
                 let had_run = broker.running.is_some();
@@ -485,10 +485,10 @@ impl World {
     }
 
     /// Lets all cables to a node lead to where it listens now, or nowhere.
-    pub(super) fn set_target(&self, index: NodeIndex, target: &Target) {
+    pub(super) fn set_targets(&self, index: NodeIndex, targets: &[Target]) {
         let name = &self.system.node(index).name;
         for node in self.hosts.iter().flat_map(|host| &host.nodes) {
-            node.set_target(name, target);
+            node.set_targets(name, targets);
         }
     }
 

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use twinboard_configuration::system::{Balancer, HostName, NodeName};
 use twinboard_messaging::net::{self, CableConnector, Target};
 
-use super::cables::{FrontCable, NamedCable, ObserverFactory};
+use super::cables::{Entrance, FrontCable, NamedCable, ObserverFactory};
 use super::ports::{PortChoice, PublicPorts};
 use super::reports::WorldReport;
 use crate::trace::Endpoint;
@@ -93,15 +93,15 @@ impl BalancerNode {
         self.running.as_ref().map_or_default(net::Balancer::are_well)
     }
 
-    /// Where cables connect to it now.
-    pub(crate) fn target(&self) -> Target {
-        self.running.as_ref().map_or(Target::Nowhere, |running| Target::Addr(running.address()))
+    /// Where cables connect to it now; empty while it does not run.
+    pub(crate) fn targets(&self) -> Vec<Target> {
+        self.running.iter().map(|running| Target::Addr(running.address())).collect()
     }
 
-    /// Lets its connections to a node lead to where that listens now, or nowhere.
-    pub(crate) fn set_target(&self, node: &NodeName, target: &Target) {
+    /// Lets its connections to a node lead to the first of `targets`, or nowhere.
+    pub(crate) fn set_targets(&self, node: &NodeName, targets: &[Target]) {
         for cable in self.targets.iter().filter(|cable| cable.node == *node) {
-            cable.target.send_replace(target.clone());
+            cable.target.send_replace(targets.first().cloned().unwrap_or(Target::Nowhere));
         }
     }
 
@@ -142,8 +142,9 @@ impl BalancerNode {
         };
         let running = net::Balancer::start(options).map_err(|error| error.to_string())?;
         let target = Target::Addr(running.address());
+        let entrance = Entrance { translator: None, target, acl_port: None };
         self.front
-            .open(public, &[], |_| target.clone(), &self.observers)
+            .open(public, |_| entrance.clone(), &self.observers)
             .map_err(|error| error.to_string())?;
         Ok(running)
     }

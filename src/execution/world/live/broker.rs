@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
-use twinboard_configuration::conf::{Engine, relay};
+use twinboard_configuration::conf::{ConfError, Engine, relay};
 use twinboard_configuration::system::HostName;
 use twinboard_configuration::system::{Broker, Host, System};
 use twinboard_messaging::broker::StateChange;
@@ -19,7 +19,7 @@ use twinboard_messaging::broker::inventory::Inventory;
 use twinboard_messaging::broker::status::TopicTable;
 use twinboard_messaging::broker::transport::{Authorities, BridgeTls, TlsVersion};
 use twinboard_messaging::broker::{
-    Access, Address, BridgeNumber, BridgeSettings, Settings, Status, StoredState,
+    AccessRules, Address, BridgeNumber, BridgeSettings, Settings, Status, StoredState,
 };
 use twinboard_messaging::net::{
     self, BrokerHandle, Disk, StartOptions, Target, TextHold, Translator,
@@ -28,10 +28,10 @@ use twinboard_messaging::standby::LINK;
 use twinboard_messaging::store::Store;
 
 use super::WorldContext;
-use super::cables::{DialledCable, FrontCable, ObserverFactory};
+use super::cables::{DialledCable, Entrance, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
 use super::ports::{PortChoice, PublicPorts};
-use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges};
+use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges, only_for_relays};
 use crate::engine::rumqttd::journal::{JournalEvent, JournalHandle, SavedState};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
@@ -69,8 +69,8 @@ pub(crate) struct BrokerNode {
     pub ports: PublicPorts,
     /// A test may watch its ports while it does not run.
     pub closed_ports: Option<net::ClosedPorts>,
-    /// Where cables connect to it, while it runs.
-    target: Target,
+    /// Where the cables of programs and bridges connect to each listener; empty while it does not run.
+    targets: Vec<Target>,
     /// Translates lines of text to MQTT, for the cables of the user's programs. Each start has its
     /// own.
     pub text: Arc<Translator>,
@@ -96,14 +96,14 @@ impl BrokerNode {
     ) -> io::Result<Self> {
         let dialer = || Endpoint::Board(host.clone());
         let bridges = broker.settings.bridges.iter().map(|bridge| {
-            let targets = bridge.addresses.iter().map(|address| system.broker_at(address));
+            let targets = bridge.addresses.iter().map(|address| system.destination(address));
             // Mosquitto does TLS itself.
             let tls = if broker.engine == Engine::Native { bridge.tls.clone() } else { None };
             DialledCable::new(system, &bridge.name, dialer(), targets.collect(), tls, &observers)
         });
         let bridges = bridges.collect::<io::Result<_>>()?;
         let link = broker.settings.standby.as_ref().map(|standby| {
-            let target = system.broker_at(&standby.other);
+            let target = system.destination(&standby.other);
             DialledCable::new(system, &standby.cable, dialer(), vec![target], None, &observers)
         });
         Ok(Self {
@@ -120,7 +120,7 @@ impl BrokerNode {
             host,
             ports: PublicPorts::new(broker.listen.clone(), ports)?
                 .with_text(&broker.conf.origins.settings.text_listeners),
-            target: Target::Nowhere,
+            targets: Vec::new(),
             text: Translator::for_text(None),
             text_hold: None,
             closed_ports: None,
@@ -141,9 +141,9 @@ impl BrokerNode {
         self.front.open_network(addresses, &self.observers)
     }
 
-    /// Where cables connect to it now.
-    pub(crate) fn target(&self) -> &Target {
-        &self.target
+    /// Where cables connect to each of its listeners now.
+    pub(crate) fn targets(&self) -> &[Target] {
+        &self.targets
     }
 
     /// Starts the broker. If that fails, `run` says why.
@@ -193,6 +193,9 @@ impl BrokerNode {
         disk: &Disk,
         context: &WorldContext<'_>,
     ) -> Result<RunningBroker, String> {
+        if !broker.start_refusals.is_empty() {
+            return Err(ConfError { mistakes: broker.start_refusals.clone() }.to_string());
+        }
         self.closed_ports = None;
         let public = self.ports.open()?;
         let ports =
@@ -237,11 +240,15 @@ impl BrokerNode {
                 RunningBroker::Process { engine: engine.clone(), process, addresses }
             }
         };
-        self.target = running.target(0);
+        let listeners = 0..broker.listen.len();
+        self.targets = listeners.map(|at| running.target(at, broker.port_of_rules(at))).collect();
+        let entrance = |at: usize| Entrance {
+            translator: translators.get(at).cloned().flatten(),
+            target: running.target(at, Some(broker.listen[at].port())),
+            acl_port: broker.port_with_own_acl(at),
+        };
         let _runtime_guard = self.thread.enter();
-        self.front
-            .open(public, &translators, |port| running.target(port), &self.observers)
-            .map_err(|error| error.to_string())?;
+        self.front.open(public, entrance, &self.observers).map_err(|error| error.to_string())?;
         Ok(running)
     }
 
@@ -300,14 +307,12 @@ impl BrokerNode {
         context: &WorldContext<'_>,
     ) -> Result<BrokerHandle, String> {
         let WorldContext { data, clock, reports, .. } = *context;
-        // Cables reach the broker inside this process. The final verdict uses this port to read the
-        // retained messages, without a cable.
+        // Cables reach the broker inside this process. Only its relays use this port.
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
         let listener = listener.map_err(|error| error.to_string())?;
         let port = listener.local_addr().map_err(|error| error.to_string())?.port();
-        let mut access = self.ports.access(&broker.settings.access);
-        // The final verdict has no password.
-        access.by_port.insert(port, Access::default());
+        let mut access = AccessRules::clone(&broker.settings.access);
+        access.by_port.insert(port, only_for_relays());
         let bridges =
             self.own_bridges(broker, context.system).map(|(bridge, _)| bridge.clone()).collect();
         let settings = Settings { access: Arc::new(access), bridges, ..broker.settings.clone() };
@@ -461,7 +466,7 @@ impl BrokerNode {
         self.ports.release();
         self.run = RunState::ended(cleanly);
         let Some(running) = self.running.take() else { return };
-        self.target = Target::Nowhere;
+        self.targets.clear();
         std::mem::take(&mut self.relays).end(cleanly).await;
         if cleanly {
             if let Err(why) = running.stop().await {
@@ -501,7 +506,7 @@ impl BrokerNode {
         self.running = None;
         self.journal = None;
         self.relays = Relays::default();
-        self.target = Target::Nowhere;
+        self.targets.clear();
         self.run = RunState::Failed(why);
         self.front.close().await;
     }

@@ -15,7 +15,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use twinboard_configuration::system::{CableName, HostName, Node, NodeName, System, Target};
+use twinboard_configuration::system::{
+    CableName, Destination, HostName, Node, NodeName, System, Target,
+};
 use twinboard_messaging::broker::Transport;
 use twinboard_messaging::broker::transport::{BridgeTls, Protocol};
 use twinboard_messaging::mqtt::ClientId;
@@ -42,9 +44,9 @@ pub(crate) struct NamedCable {
 pub(crate) struct DialledCable {
     pub named: NamedCable,
     /// The listeners to dial instead of the targets.
-    listeners: Vec<(Target, CableListener)>,
-    /// What the trace calls the target of each listener.
-    ends: Vec<Endpoint>,
+    listeners: Vec<(Destination, CableListener)>,
+    /// What the trace says of the connections of each listener.
+    ends: Vec<Arc<CableEnds>>,
     /// The indexes of the listeners that [`Self::set_open`] has closed.
     closed: BTreeSet<usize>,
     /// For a dialer that sends lines of text: the translator of each listener, by its index.
@@ -61,10 +63,20 @@ pub(crate) struct FrontCable {
     listeners: Vec<CableListener>,
     /// Listeners of earlier runs. Their connections may not have ended yet.
     retired: Vec<CableListener>,
-    /// The translator and the target of each of `listeners`.
-    ports: Vec<(Option<Arc<Translator>>, net::Target)>,
+    /// One for each of `listeners`.
+    entrances: Vec<Entrance>,
     /// More listeners for the same ports, at this machine's addresses in its networks.
     network: Vec<CableListener>,
+}
+
+/// Where a public port leads.
+#[derive(Clone)]
+pub(crate) struct Entrance {
+    /// For a port with TLS, WebSocket, HTTP or lines of text.
+    pub translator: Option<Arc<Translator>>,
+    pub target: net::Target,
+    /// See [`CableEnds::acl_port`].
+    pub acl_port: Option<u16>,
 }
 
 /// Makes the observers that report a cable's events to the world.
@@ -132,18 +144,7 @@ impl NamedCable {
     ) -> Self {
         let name = CableName::new(name);
         let cable = observers.cable(&name);
-        Self { cable, cable_ends: Arc::new(CableEnds { cable: name, dialer, target }) }
-    }
-
-    /// Listens for connections to one of the targets of the cable.
-    fn listen(
-        &self,
-        end: Endpoint,
-        target: net::Target,
-        observers: &ObserverFactory,
-    ) -> io::Result<CableListener> {
-        let ends = Arc::new(CableEnds { target: end, ..CableEnds::clone(&self.cable_ends) });
-        CableListener::start(self.cable.clone(), target, observers.observer(&ends))
+        Self { cable, cable_ends: Arc::new(CableEnds::new(name, dialer, target)) }
     }
 }
 
@@ -157,13 +158,14 @@ impl DialledCable {
         system: &System,
         name: &str,
         dialer: Endpoint,
-        targets: Vec<Target>,
+        destinations: Vec<Destination>,
         tls: Option<BridgeTls>,
         observers: &ObserverFactory,
     ) -> io::Result<Self> {
         // The trace names one target for the whole cable: a node of the system, if there is one.
-        let inside = targets.iter().find(|target| matches!(target, Target::Node(_)));
-        let target = inside.or(targets.first()).map(|target| Endpoint::of_target(system, target));
+        let targets = || destinations.iter().map(|destination| &destination.target);
+        let inside = targets().find(|target| matches!(target, Target::Node(_)));
+        let target = inside.or(targets().next()).map(|target| Endpoint::of_target(system, target));
         let target = target.unwrap_or_else(|| Endpoint::Outside(String::new()));
         let is_from_broker = matches!(dialer, Endpoint::Board(_));
         let named = NamedCable::new(name, Some(dialer), target, observers);
@@ -171,17 +173,25 @@ impl DialledCable {
         if is_from_broker {
             named.cable.set_bridge_tls(tls.clone());
         }
-        let ends = targets.iter().map(|target| Endpoint::of_target(system, target)).collect();
-        let listeners = targets.into_iter().map(|target| {
-            let address = match &target {
+        let ends = destinations.iter().map(|Destination { target, listener }| {
+            let broker = system.target_broker(target);
+            Arc::new(CableEnds {
+                target: Endpoint::of_target(system, target),
+                acl_port: broker.and_then(|broker| broker.port_with_own_acl(*listener)),
+                ..CableEnds::clone(&named.cable_ends)
+            })
+        });
+        let ends: Vec<_> = ends.collect();
+        let listeners = destinations.into_iter().zip(&ends).map(|(destination, ends)| {
+            let address = match &destination.target {
                 Target::Node(_) => net::Target::Nowhere,
                 Target::Outside(address) => match &tls {
                     Some(tls) => net::Target::Tls(address.clone(), Arc::clone(tls)),
                     None => net::Target::Host(address.clone()),
                 },
             };
-            let end = Endpoint::of_target(system, &target);
-            Ok((target, named.listen(end, address, observers)?))
+            let observer = observers.observer(ends);
+            Ok((destination, CableListener::start(named.cable.clone(), address, observer)?))
         });
         let listeners = listeners.collect::<io::Result<_>>()?;
         Ok(Self {
@@ -204,8 +214,8 @@ impl DialledCable {
         system: &System,
         observers: &ObserverFactory,
     ) -> io::Result<()> {
-        for (target, listener) in &mut self.listeners {
-            let Target::Node(name) = target else { continue };
+        for ((destination, listener), ends) in self.listeners.iter_mut().zip(&self.ends) {
+            let Target::Node(name) = &destination.target else { continue };
             let Some(broker) = system.find(name).and_then(Node::as_broker) else { continue };
             let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
             let http = Transport { protocol: Protocol::Http, tls: None };
@@ -216,7 +226,7 @@ impl DialledCable {
                 translator.report_answers(|| observers.answer_handler(name.as_str()));
             }
             let cable = self.named.cable.clone();
-            let observer = observers.observer(&self.named.cable_ends);
+            let observer = observers.observer(ends);
             *listener =
                 CableListener::listen(socket, translator, cable, net::Target::Nowhere, observer)?;
         }
@@ -230,7 +240,7 @@ impl DialledCable {
     /// If there is no free port on loopback.
     pub(crate) fn use_lasting_ports(&mut self, observers: &ObserverFactory) -> io::Result<()> {
         for index in 0..self.listeners.len() {
-            if matches!(self.listeners[index].0, Target::Node(_)) {
+            if matches!(self.listeners[index].0.target, Target::Node(_)) {
                 let port = free_ports(1).map_or(0, |ports| ports[0]);
                 self.listeners[index].1 = self
                     .listen_at(index, port, observers)
@@ -249,7 +259,7 @@ impl DialledCable {
     ) -> io::Result<CableListener> {
         let socket = net::bind((Ipv4Addr::LOCALHOST, port).into()).map_err(io::Error::other)?;
         let _runtime_guard = self.runtime.enter();
-        let observer = self.observer(index, observers);
+        let observer = observers.observer(&self.ends[index]);
         CableListener::listen(
             socket,
             self.translators.get(&index).cloned(),
@@ -259,13 +269,7 @@ impl DialledCable {
         )
     }
 
-    fn observer(&self, index: usize, observers: &ObserverFactory) -> Observer {
-        let target = self.ends[index].clone();
-        observers
-            .observer(&Arc::new(CableEnds { target, ..CableEnds::clone(&self.named.cable_ends) }))
-    }
-
-    /// Opens the port for `node` and lets it lead to `target`. Without a `target`, it closes the
+    /// Opens the port for `node` and lets it lead to its one of `targets`. Without any, it closes the
     /// port, which then refuses connections as that of a stopped broker does. With a `translator`,
     /// the open port expects lines of text.
     ///
@@ -274,15 +278,16 @@ impl DialledCable {
     pub(crate) async fn set_open(
         &mut self,
         node: &NodeName,
-        target: Option<&net::Target>,
+        targets: &[net::Target],
         translator: Option<&Arc<Translator>>,
         observers: &ObserverFactory,
     ) -> io::Result<()> {
         for index in 0..self.listeners.len() {
-            let (Target::Node(name), listener) = &self.listeners[index] else { continue };
-            if name != node {
+            let (destination, listener) = &self.listeners[index];
+            if !matches!(&destination.target, Target::Node(name) if name == node) {
                 continue;
             }
+            let target = targets.get(destination.listener);
             // Each start of a broker has a new translator, which needs a new listener.
             let is_outdated =
                 translator.map(Arc::as_ptr) != self.translators.get(&index).map(Arc::as_ptr);
@@ -315,11 +320,11 @@ impl DialledCable {
         owns: Option<&Ownership>,
         observers: &ObserverFactory,
     ) {
-        for (index, (target, _)) in self.listeners.iter().enumerate() {
-            let Target::Node(node) = target else { continue };
+        for (index, (destination, _)) in self.listeners.iter().enumerate() {
+            let Target::Node(node) = &destination.target else { continue };
             let route = owns.cloned().map(|owns| ProgramRoute {
                 cable: self.named.cable.clone(),
-                observer: self.observer(index, observers),
+                observer: observers.observer(&self.ends[index]),
                 owns,
             });
             observers.switchboard(node.as_str()).set_program(client, route);
@@ -331,11 +336,13 @@ impl DialledCable {
         self.listeners.iter().map(|(_, listener)| listener.address())
     }
 
-    /// Lets connections to a node lead to where it listens now, or nowhere.
-    pub(crate) fn set_target(&self, node: &NodeName, address: &net::Target) {
-        for (target, listener) in &self.listeners {
-            if matches!(target, Target::Node(name) if name == node) {
-                listener.set_target(address.clone());
+    /// Lets connections to a node lead to where its listeners are now. Without `targets`, they lead
+    /// nowhere.
+    pub(crate) fn set_targets(&self, node: &NodeName, targets: &[net::Target]) {
+        for (destination, listener) in &self.listeners {
+            if matches!(&destination.target, Target::Node(name) if name == node) {
+                let target = targets.get(destination.listener).cloned();
+                listener.set_target(target.unwrap_or(net::Target::Nowhere));
             }
         }
     }
@@ -357,25 +364,24 @@ impl FrontCable {
             named,
             listeners: Vec::new(),
             retired: Vec::new(),
-            ports: Vec::new(),
+            entrances: Vec::new(),
             network: Vec::new(),
         }
     }
 
-    /// Lets the public ports, which are open already, lead to the node. `translators` are for those
-    /// with TLS or WebSocket.
+    /// Lets the public ports, which are open already, lead to the node. `entrance` gets the index of
+    /// a port.
     ///
     /// # Errors
     /// If a listener cannot be used.
     pub(crate) fn open(
         &mut self,
         listeners: Vec<TcpListener>,
-        translators: &[Option<Arc<Translator>>],
-        target: impl Fn(usize) -> net::Target,
+        entrance: impl Fn(usize) -> Entrance,
         observers: &ObserverFactory,
     ) -> io::Result<()> {
         for (at, listener) in listeners.into_iter().enumerate() {
-            self.ports.push((translators.get(at).cloned().flatten(), target(at)));
+            self.entrances.push(entrance(at));
             self.listeners.push(self.listen(listener, at, observers)?);
         }
         Ok(())
@@ -388,8 +394,8 @@ impl FrontCable {
         index: usize,
         observers: &ObserverFactory,
     ) -> io::Result<CableListener> {
-        let (translator, target) = self.ports[index].clone();
-        let ends = &self.named.cable_ends;
+        let Entrance { translator, target, acl_port } = self.entrances[index].clone();
+        let ends = &Arc::new(CableEnds { acl_port, ..CableEnds::clone(&self.named.cable_ends) });
         let switchboard = observers.switchboard(ends.cable.as_str());
         CableListener::listen_with(
             socket,
@@ -442,7 +448,7 @@ impl FrontCable {
 
     /// Frees the public ports. Connections end when they notice that the node is gone.
     pub(crate) async fn close(&mut self) {
-        self.ports.clear();
+        self.entrances.clear();
         for listener in self.listeners.drain(..).chain(self.network.drain(..)) {
             listener.stop_listening().await;
             self.retired.push(listener);

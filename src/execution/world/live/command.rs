@@ -64,7 +64,7 @@ impl CommandNode {
         observers: ObserverFactory,
     ) -> io::Result<Self> {
         let dialer = Endpoint::Program(name.clone());
-        let targets = program.targets().cloned().collect();
+        let targets = program.destinations().collect();
         let mut cable =
             DialledCable::new(system, name.as_str(), dialer, targets, None, &observers)?;
         cable.use_lasting_ports(&observers)?;
@@ -112,11 +112,11 @@ impl CommandNode {
     pub(crate) async fn set_open(
         &mut self,
         node: &NodeName,
-        target: Option<&Target>,
+        targets: &[Target],
         text: Option<Arc<Translator>>,
     ) -> io::Result<()> {
         let translator = if self.sends_text { text } else { None };
-        self.cable.set_open(node, target, translator.as_ref(), &self.observers).await
+        self.cable.set_open(node, targets, translator.as_ref(), &self.observers).await
     }
 
     /// Notes whether it is without a connection although one of its brokers runs.

@@ -5,7 +5,6 @@
 //! The end of a user's program is handled in `own_programs`.
 
 use twinboard_configuration::system::NodeIndex;
-use twinboard_messaging::net::Target;
 
 use super::World;
 use super::host::LiveNode;
@@ -33,7 +32,7 @@ impl World {
         let Some(why) = broker.exit_reason() else { return };
         let advice = format!("{why}; start it again");
         broker.mark_failed(advice.clone()).await;
-        self.set_target(index, &Target::Nowhere);
+        self.set_targets(index, &[]);
         self.record_stop(index);
         let board = self.system.hosts[index.host].name.clone();
         self.record_now(Event::Note(format!("{board}: {advice}")));
@@ -51,7 +50,7 @@ impl World {
                 }
                 _ => continue,
             }
-            self.set_target(index, &Target::Nowhere);
+            self.set_targets(index, &[]);
             if let RunState::Failed(why) = self.node(index).run() {
                 self.record_now(Event::Note(why.clone()));
             }

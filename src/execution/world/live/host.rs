@@ -134,25 +134,26 @@ impl LiveNode {
         }
     }
 
-    /// Where cables connect to it now; `None` for a program, which accepts no connections.
-    pub(crate) fn target(&self) -> Option<Target> {
+    /// Where cables connect to each of its listeners now; `None` for a program, which accepts no
+    /// connections.
+    pub(crate) fn targets(&self) -> Option<Vec<Target>> {
         match self {
-            Self::Broker(broker) => Some(broker.target().clone()),
-            Self::Balancer(balancer) => Some(balancer.target()),
+            Self::Broker(broker) => Some(broker.targets().to_vec()),
+            Self::Balancer(balancer) => Some(balancer.targets()),
             Self::Program(_) | Self::Command(_) => None,
         }
     }
 
     /// Lets this node's connections to another one lead to where that listens now, or nowhere.
-    pub(crate) fn set_target(&self, node: &NodeName, target: &Target) {
+    pub(crate) fn set_targets(&self, node: &NodeName, targets: &[Target]) {
         match self {
             Self::Broker(broker) => {
                 let cables = broker.bridges.iter().chain(&broker.link);
-                cables.for_each(|cable| cable.set_target(node, target));
+                cables.for_each(|cable| cable.set_targets(node, targets));
             }
-            Self::Program(program) => program.cable.set_target(node, target),
-            Self::Command(program) => program.cable.set_target(node, target),
-            Self::Balancer(balancer) => balancer.set_target(node, target),
+            Self::Program(program) => program.cable.set_targets(node, targets),
+            Self::Command(program) => program.cable.set_targets(node, targets),
+            Self::Balancer(balancer) => balancer.set_targets(node, targets),
         }
     }
 

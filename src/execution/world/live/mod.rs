@@ -451,8 +451,8 @@ impl World {
 
         self.system = system;
         for index in self.system.indexes() {
-            if let Some(target) = self.node(index).target() {
-                self.set_target(index, &target);
+            if let Some(targets) = self.node(index).targets() {
+                self.set_targets(index, &targets);
             }
         }
         Ok(())

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 
-use twinboard_messaging::broker::AccessRules;
 use twinboard_messaging::net;
 
 use crate::engine::free_ports;
@@ -100,14 +99,6 @@ impl PublicPorts {
         self.listen.get(1).map(SocketAddr::port)
     }
 
-    /// The same rules for clients, by the ports that the listeners have now.
-    pub(crate) fn access(&self, rules: &AccessRules) -> AccessRules {
-        let ports = self.configured.iter().zip(&self.listen);
-        let by_port = ports
-            .filter_map(|(old, new)| Some((new.port(), rules.by_port.get(&old.port())?.clone())));
-        AccessRules { common: rules.common.clone(), by_port: by_port.collect() }
-    }
-
     /// Opens the ports.
     ///
     /// # Errors
@@ -178,8 +169,6 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
 
 #[cfg(test)]
 mod tests {
-    use twinboard_messaging::broker::Access;
-
     use super::*;
 
     #[test]
@@ -221,16 +210,5 @@ mod tests {
         let mut with_text = ports(&[1]);
         assert_eq!(with_text.open().expect("another port").len(), 2);
         assert_eq!(with_text.take_notes().len(), 1);
-    }
-
-    #[test]
-    fn listeners_keep_their_rules_at_free_ports() {
-        let listen = [1, 2].map(|port| (Ipv4Addr::LOCALHOST, port).into());
-        let ports = PublicPorts::new(listen.to_vec(), PortChoice::Free).expect("free ports");
-        let closed = Access { allow_anonymous: false, ..Access::default() };
-        let by_port = [(1, closed.clone()), (2, Access::default())].into();
-        let rules = ports.access(&AccessRules { common: closed, by_port });
-        assert!(!rules.at(Some(ports.address().port())).allow_anonymous);
-        assert!(rules.at(ports.second()).allow_anonymous);
     }
 }

@@ -52,7 +52,7 @@ impl ProgramNode {
         observers: &ObserverFactory,
     ) -> io::Result<Self> {
         let dialer = Endpoint::Program(name.clone());
-        let targets = program.targets().cloned().collect();
+        let targets = program.destinations().collect();
         let tls = None;
         let mut cable = DialledCable::new(system, name.as_str(), dialer, targets, tls, observers)?;
         if program.link.http {

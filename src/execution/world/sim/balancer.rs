@@ -159,6 +159,7 @@ impl Sim {
             &cable,
             ConnectionEnd::Node(node, at_balancer),
             ConnectionEnd::Node(target, at_broker),
+            None,
         );
     }
 }

@@ -20,8 +20,9 @@ use crate::world::sim::reconnect::ReconnectPolicy;
 #[derive(Debug, Clone)]
 pub struct Client {
     pub session: Session,
-    /// The brokers that it may connect to. It dials the first one.
-    nodes: VecDeque<NodeNumber>,
+    /// The brokers that it may connect to, each with the port of a listener other than its first one.
+    /// It dials the first broker.
+    nodes: VecDeque<(NodeNumber, Option<u16>)>,
     /// Its name in the trace.
     pub(super) endpoint: Endpoint,
     /// The cable that its connections go through.
@@ -39,15 +40,18 @@ impl Client {
             ConnectOptions { client_id, clean_session: clean, ..ConnectOptions::default() };
         let mut session = Session::new(options, Link::default());
         session.is_program = false;
-        Self::with_session(node, session)
+        Self::with_session([(node, None)].into(), session)
     }
 
-    /// A client of that broker, with a session that the caller has set up.
-    pub(super) fn with_session(node: NodeNumber, session: Session) -> Self {
+    /// A client of these brokers, with a session that the caller has set up.
+    pub(super) fn with_session(
+        nodes: VecDeque<(NodeNumber, Option<u16>)>,
+        session: Session,
+    ) -> Self {
         let id = session.options.client_id.clone();
         Self {
             session,
-            nodes: VecDeque::from([node]),
+            nodes,
             cable: CableName::new(id.as_str()),
             endpoint: Endpoint::Client(id),
             reconnect_policy: None,
@@ -75,7 +79,7 @@ impl Client {
     /// Adds a broker. After a connection has failed or ended, the next broker is dialled.
     #[must_use]
     pub fn with_other_broker(mut self, node: NodeNumber) -> Self {
-        self.nodes.push_back(node);
+        self.nodes.push_back((node, None));
         self
     }
 
@@ -118,8 +122,8 @@ impl Client {
         self.nodes.rotate_left(1);
     }
 
-    /// The broker that it is connected to, or tries next.
-    pub(super) fn node(&self) -> NodeNumber {
+    /// The broker that it is connected to, or tries next, and the port there.
+    pub(super) fn destination(&self) -> (NodeNumber, Option<u16>) {
         self.nodes[0]
     }
 

@@ -59,7 +59,7 @@ impl Sim {
             return self.schedule(LOOK_EVERY, SimEvent::ClientDials(client));
         }
         self.waiting_counters.remove(&client);
-        let node = self.clients[client.0].node();
+        let (node, port) = self.clients[client.0].destination();
         let cable = self.clients[client.0].cable.clone();
         let cut = self.connections.cable(&cable).state() == CableState::Cut;
         if cut || !self.nodes[node.0].accepts() {
@@ -70,7 +70,8 @@ impl Sim {
             policy.dials(now);
         }
         let conn = self.new_conn(node);
-        self.add_connection(&cable, ConnectionEnd::Client(client), ConnectionEnd::Node(node, conn));
+        let target = ConnectionEnd::Node(node, conn);
+        self.add_connection(&cable, ConnectionEnd::Client(client), target, port);
         let connect = self.clients[client.0].connect();
         self.send_from_client(client, vec![connect]);
     }

@@ -43,6 +43,8 @@ pub(super) struct NodeState {
     /// A broker has the name of its host, which the trace calls `board`.
     pub(super) name: HostName,
     settings: Settings,
+    /// The port of its first listener.
+    first_port: Option<u16>,
     pub(super) core: CoreOptions,
     /// The broker, which may be a standby; `None` while it does not run, and for a balancer.
     pub(super) broker: Option<Replica>,
@@ -71,6 +73,7 @@ impl NodeState {
         Self {
             name,
             settings,
+            first_port: None,
             core: CoreOptions::default(),
             broker: None,
             observer: StateObserver::default(),
@@ -138,6 +141,7 @@ impl Sim {
             Some(state) => state.settings = settings,
             None => self.nodes.push(NodeState::new(name, settings)),
         }
+        self.nodes[number.0].first_port = ports.first().copied();
         number
     }
 
@@ -288,6 +292,7 @@ impl Sim {
             &cable,
             ConnectionEnd::Node(node, conn),
             ConnectionEnd::Node(remote, remote_conn),
+            Some(address.port).filter(|port| Some(*port) != self.nodes[remote.0].first_port),
         );
         self.input(node, Input::Dialled { bridge, conn });
     }

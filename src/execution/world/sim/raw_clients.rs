@@ -32,6 +32,7 @@ impl Sim {
             &CableName::new("stranger"),
             ConnectionEnd::RawClient(number),
             ConnectionEnd::Node(node, conn),
+            None,
         );
         number
     }

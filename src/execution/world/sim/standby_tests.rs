@@ -45,7 +45,8 @@ struct PairTest {
 fn settings(other: u16, is_standby: bool, refuse_alone: bool) -> Settings {
     let other = Address { host: "localhost".to_owned(), port: other };
     let cable = LINK.to_owned();
-    let standby = Standby { other, is_standby, refuse_alone, takeover_after_s: 3, cable };
+    let secret = String::new();
+    let standby = Standby { other, is_standby, secret, refuse_alone, takeover_after_s: 3, cable };
     Settings { persistence: true, standby: Some(standby), ..Settings::default() }
 }
 
@@ -625,4 +626,50 @@ fn a_busy_pair_does_not_gather_timers() {
     };
     let (early, late) = (most_events_during(100), most_events_during(900));
     assert!(late < 2 * early, "{early} events, and then {late}");
+}
+
+/// Restarts a machine with a `standby_secret`.
+fn restart_with_secret(test: &mut PairTest, machine: usize, secret: &str) {
+    let node = test.machines[machine];
+    let mut settings = test.sim.nodes[node.0].settings().clone();
+    settings.standby.as_mut().expect("a pair").secret = secret.to_owned();
+    test.sim.power_off(node);
+    let name = test.sim.nodes[node.0].name.clone();
+    test.sim.set_node(name, &[[PRIMARY_PORT, STANDBY_PORT][machine]], settings);
+    test.sim.power_on(node);
+}
+
+#[test]
+fn a_standby_gets_the_state_and_takes_over_only_with_the_same_secret() {
+    for (of_primary, of_standby) in [("a", "a"), ("a", "b"), ("a", ""), ("", "a"), ("ab", "a")] {
+        let mut test = PairTest::new(SERVES_ALONE);
+        restart_with_secret(&mut test, 0, of_primary);
+        restart_with_secret(&mut test, 1, of_standby);
+        test.run_seconds(10);
+        test.publish(1);
+        test.run_seconds(5);
+        let can_take_over = of_primary == of_standby;
+        assert_eq!(test.role(0), Some(Role::Primary { is_copied: can_take_over }));
+        assert_eq!(test.role(1), Some(Role::Standby { can_take_over }));
+        assert_eq!(test.received(), ["1"]);
+    }
+}
+
+/// The refusal shows that the other machine lives, so serving clients would be a split.
+#[test]
+fn a_machine_that_is_refused_for_its_secret_serves_no_clients() {
+    let mut test = PairTest::new(SERVES_ALONE);
+    restart_with_secret(&mut test, 0, "new");
+    test.run_seconds(20);
+    assert_eq!(test.role(1), Some(Role::Standby { can_take_over: false }));
+
+    let mut test = PairTest::new(SERVES_ALONE);
+    test.sim.power_off(test.machines[0]);
+    test.run_seconds(10);
+    restart_with_secret(&mut test, 0, "new");
+    test.run_seconds(20);
+    assert_eq!(
+        [test.role(0), test.role(1)],
+        [Role::Waiting, Role::Primary { is_copied: false }].map(Some)
+    );
 }

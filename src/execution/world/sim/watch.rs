@@ -75,7 +75,14 @@ impl Sim {
         cable: &CableName,
         dialer: ConnectionEnd,
         target: ConnectionEnd,
+        port: Option<u16>,
     ) {
+        let acl_port = match target {
+            ConnectionEnd::Node(node, _) => {
+                port.filter(|port| self.nodes[node.0].settings().access.has_own_acl(*port))
+            }
+            ConnectionEnd::Client(_) | ConnectionEnd::RawClient(_) => None,
+        };
         let endpoint = |end| match end {
             ConnectionEnd::Node(node, _) => Some(self.endpoint(node)),
             ConnectionEnd::Client(client) => Some(self.clients[client.0].endpoint.clone()),
@@ -84,7 +91,7 @@ impl Sim {
         let dialer = endpoint(dialer);
         let target = endpoint(target);
         if let (Some(recorded), Some(target)) = (&mut self.record, target) {
-            let ends = CableEnds { cable: cable.clone(), dialer, target };
+            let ends = CableEnds { cable: cable.clone(), dialer, target, acl_port };
             recorded.record.trace_builder.connection_opened(
                 connection,
                 &ends,

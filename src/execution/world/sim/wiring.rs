@@ -46,7 +46,7 @@ impl Wiring {
     fn cable_ends(&self, system: &System) -> Vec<Vec<CableEnds>> {
         let mut bridges: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for BridgeFacts { cable, local, remote, .. } in BridgeFacts::of(system) {
-            let ends = CableEnds { cable, dialer: Some(local.clone()), target: remote };
+            let ends = CableEnds::new(cable, Some(local.clone()), remote);
             bridges.entry(local).or_default().push(ends);
         }
         let mut primaries: BTreeMap<_, _> = system.standbys().into_iter().collect();
@@ -60,7 +60,7 @@ impl Wiring {
             {
                 let cable = CableName::new(&options.cable);
                 let target = Endpoint::Board(primary);
-                cables.push(CableEnds { cable, dialer: Some(board), target });
+                cables.push(CableEnds::new(cable, Some(board), target));
             }
             let mut at_public_ports = Vec::new();
             for node in &host.nodes {
@@ -73,19 +73,21 @@ impl Wiring {
                             || Endpoint::of_target(system, &program.target),
                             Endpoint::of,
                         );
-                        cables.push(CableEnds { cable: own_cable, dialer: Some(end), target });
+                        cables.push(CableEnds::new(own_cable, Some(end), target));
                         continue;
                     }
                     Role::Balancer(balancer) => {
-                        cables.extend(balancer.targets.iter().map(|(target, cable)| CableEnds {
-                            cable: cable.clone(),
-                            dialer: Some(end.clone()),
-                            target: Endpoint::Board(HostName::new(target.as_str())),
+                        cables.extend(balancer.targets.iter().map(|(target, cable)| {
+                            CableEnds::new(
+                                cable.clone(),
+                                Some(end.clone()),
+                                Endpoint::Board(HostName::new(target.as_str())),
+                            )
                         }));
                     }
                     Role::Broker(_) => {}
                 }
-                at_public_ports.push(CableEnds { cable: own_cable, dialer: None, target: end });
+                at_public_ports.push(CableEnds::new(own_cable, None, end));
             }
             cables.extend(at_public_ports);
             by_host.push(cables);

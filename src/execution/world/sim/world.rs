@@ -17,7 +17,9 @@ use std::time::Duration;
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::name::{CableName, NodeName};
-use twinboard_configuration::system::{self, NodeIndex, Program, Role, System, Target};
+use twinboard_configuration::system::{
+    self, Destination, NodeIndex, Program, Role, System, Target,
+};
 use twinboard_messaging::program::ProgramState;
 
 use super::client::Client;
@@ -189,13 +191,16 @@ impl World {
     }
 
     fn program_client(&self, name: &NodeName, program: &Program) -> Client {
-        let mut targets = program.targets().map(|target| match target {
-            Target::Node(target) => self.sim.node_number(target),
-            Target::Outside(_) => unreachable!("check_can_simulate refuses other targets"),
+        let brokers = program.destinations().map(|Destination { target, listener }| {
+            let Target::Node(node) = &target else {
+                unreachable!("check_can_simulate refuses other targets")
+            };
+            // The first listener needs no search for the broker.
+            let broker = if listener == 0 { None } else { self.system.target_broker(&target) };
+            (self.sim.node_number(node), broker.and_then(|broker| broker.port_of_rules(listener)))
         });
-        let first = targets.next().expect("a program has a target");
         let session = program.setup.session(program.link.clone());
-        let client = targets.fold(Client::with_session(first, session), Client::with_other_broker);
+        let client = Client::with_session(brokers.collect(), session);
         client.of_program(Endpoint::Program(name.clone()), CableName::new(name.as_str()))
     }
 

@@ -83,6 +83,13 @@ pub(crate) fn is_key(connect: &Connect, hash: &PasswordHash) -> bool {
     is_for_http(connect) && password.is_empty() && hash.is_of(password)
 }
 
+/// Whether the CONNECT of a standby or of a cluster's node has this secret as its password.
+pub(crate) fn knows_secret(connect: &Connect, secret: &str) -> bool {
+    let password = connect.password.as_deref().unwrap_or_default();
+    // Hashes are compared, so that the time does not tell how much of the password is right.
+    PasswordHash::unsalted(secret.as_bytes()).is_of(password)
+}
+
 /// The user name, if it is not empty.
 fn user_of(connect: &Connect) -> Option<&str> {
     connect.username.as_deref().filter(|name| !name.is_empty())
@@ -101,6 +108,11 @@ impl AccessRules {
     /// The rules for clients that came in at this port.
     pub fn at(&self, port: Option<u16>) -> &Access {
         port.and_then(|port| self.by_port.get(&port)).unwrap_or(&self.common)
+    }
+
+    /// Whether the ACL at this port differs from the common one.
+    pub fn has_own_acl(&self, port: u16) -> bool {
+        self.at(Some(port)).acl != self.common.acl
     }
 
     /// Whether the access list allows this to a client.

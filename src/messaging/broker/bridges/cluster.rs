@@ -42,7 +42,7 @@ pub(super) fn bridge_name(node: &str, to: &str) -> String {
 impl Cluster {
     /// Whether the password of another node is right.
     pub(in crate::broker) fn has_secret(&self, connect: &Connect) -> bool {
-        connect.password.as_deref() == Some(self.secret.as_bytes())
+        connect.password.is_some() && crate::broker::access::knows_secret(connect, &self.secret)
     }
 
     /// The bridge of this node to another one.

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::bridge::{Bridge, Link};
 use crate::broker::Broker;
+use crate::broker::connections::http::is_internal;
 use crate::broker::event::{Cause, DropReason, IncomingPacket};
 use crate::broker::ids::{BridgeNumber, ConnId, SessionKey};
 use crate::broker::monitoring::status::{BridgeState, BridgeStatus};
@@ -74,6 +75,13 @@ impl Broker {
         let settings = self.bridge_settings(bridge);
         let local = &numbered.message;
         let Some(topic) = settings.rules.rename(Direction::Out, &local.topic) else { return };
+        if is_internal(local) {
+            // Nothing is wrong, so only the trace tells it.
+            if self.settings.trace {
+                self.drop_message(key, numbered, options.qos, DropReason::Internal);
+            }
+            return;
+        }
         let mut options =
             DeliveryOptions { retain: options.retain && settings.outgoing_retain, ..options };
         if defect::is_planted(Defect::BridgeCapsQos) {
@@ -87,11 +95,11 @@ impl Broker {
         }
         if topic == local.topic {
             self.emit_taken_out(bridge, Some(rule), numbered, numbered);
-            return self.deliver(key, numbered, options);
+            return self.deliver_to_bridge(key, numbered, options);
         }
         let renamed = self.assign_id(Message { topic, ..Message::clone(local) });
         self.emit_taken_out(bridge, Some(rule), numbered, &renamed);
-        self.deliver(key, &renamed, options);
+        self.deliver_to_bridge(key, &renamed, options);
     }
 
     /// Handles a PUBLISH from the remote broker.

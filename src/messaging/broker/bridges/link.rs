@@ -264,6 +264,7 @@ impl Broker {
                     self.sessions[key].outgoing_and_commits(&mut self.commits);
                 outgoing.clear(&mut commits);
                 self.sessions[key].retained_sent_for = None;
+                self.refuse_waiting_requests(key);
             }
             self.notify_locally(bridge, false);
         }

@@ -183,7 +183,10 @@ impl Broker {
             connect.client_id.clone()
         };
         let prefix = &self.settings.limits.client_id_prefix;
-        if !is_for_http(connect) && !client_id.as_str().starts_with(prefix) {
+        // An HTTP request has no client id, so only a login can stand for the prefix.
+        let needs_login = !self.settings.access.at(self.connections[&conn].port).allow_anonymous;
+        let is_exempt = is_for_http(connect) && needs_login;
+        if !is_exempt && !client_id.as_str().starts_with(prefix) {
             return Err((Reason::NotAuthorized, Refusal::ClientIdPrefix));
         }
         if client_id.as_str().is_empty() {

@@ -104,8 +104,8 @@ pub(crate) struct Connection {
     pub awaited_nodes: Vec<(BridgeNumber, PacketId)>,
     /// Whether the client stands for an HTTP request.
     pub is_for_http: bool,
-    /// A message that a bridge must deliver before its acknowledgement is sent.
-    pub awaited_delivery: Option<MessageId>,
+    /// The copies of its message that bridges must deliver before the acknowledgement is sent.
+    pub awaited_deliveries: Vec<(SessionKey, MessageId)>,
     /// The computed messages with QoS 0 that are sent, but may not have reached its socket.
     pub unwritten: Vec<MessageId>,
 }
@@ -158,7 +158,7 @@ impl Connection {
     /// Whether a packet must wait for other brokers.
     pub(crate) fn awaits_others(&self, packet: &Packet) -> bool {
         !self.awaited_nodes.is_empty() && matches!(packet, Packet::SubAck(_))
-            || self.awaited_delivery.is_some() && accepts_message(packet)
+            || !self.awaited_deliveries.is_empty() && accepts_message(packet)
     }
 
     /// Makes the first acknowledgement that is held back a refusal.

@@ -60,8 +60,8 @@ impl Broker {
         let Some(mut connection) = self.connections.remove(&conn) else { return };
         self.connections.shrink();
         self.awaiting_commit.remove(&conn);
-        if let Some(message) = connection.awaited_delivery {
-            self.awaited_deliveries.remove(&message);
+        for delivery in &connection.awaited_deliveries {
+            self.awaited_deliveries.remove(delivery);
         }
         let key = match connection.peer {
             PeerKind::Client(key) => key,

@@ -10,11 +10,15 @@
 use std::time::Duration;
 
 use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{BridgeRule, ClientId, Direction, Packet, Property, QoS, Reason, Topic};
+use crate::mqtt::{BridgeRule, ClientId, Direction, Message, Packet, Property, QoS, Reason, Topic};
 
 /// The user property in the CONNECT of a client that stands for an HTTP request. It can publish to
 /// bridges. When a message of QoS 0 is refused, it is disconnected, because it must know.
 pub const PROPERTY: Property = Property::UserProperty("twinboard-http", "true");
+
+/// The user property of a message whose request names the broker `internal`. No bridge sends it out.
+/// It is stored with the message, so that also holds for a retained one after a restart.
+pub const INTERNAL: Property = Property::UserProperty("twinboard-internal", "true");
 
 /// The user property in the CONNACK of a client that checks the health of the broker. Each line of its text names one
 /// problem.
@@ -71,7 +75,21 @@ pub fn is_for_http(connect: &Connect) -> bool {
         && connect.properties.iter().any(|property| property == PROPERTY)
 }
 
+/// Removes the mark of an HTTP request from a CONNECT.
+#[cfg(feature = "live")]
+pub(crate) fn remove_mark(connect: &mut Connect) {
+    if is_for_http(connect) {
+        let others: Vec<_> = connect.properties.iter().filter(|it| *it != PROPERTY).collect();
+        connect.properties = crate::mqtt::Properties::of(&others);
+    }
+}
+
+/// Whether a message has the mark [`INTERNAL`].
+pub(crate) fn is_internal(message: &Message) -> bool {
+    message.properties.iter().any(|property| property == INTERNAL)
+}
+
 /// Whether the packet says that this broker is now responsible for a message.
 pub(super) fn accepts_message(packet: &Packet) -> bool {
-    matches!(packet, Packet::PubAck(_) | Packet::PubRec(_))
+    matches!(packet, Packet::PubAck(ack) | Packet::PubRec(ack) if !ack.reason.is_error())
 }

@@ -1,32 +1,62 @@
 //! The broker's side of HTTP requests, each of which arrives as a
 //! [marked MQTT client](super::http).
 //!
-//! A message to `$bridge/NAME/TOPIC` is acknowledged only after the remote broker has acknowledged
-//! it. Such a client can also ask for the broker's health, which comes as a user property in
-//! CONNACK.
+//! Its acknowledgement becomes the status 200, so it is sent only when no bridge can discard the
+//! message any more: the bridge's queue is on disk, or the remote broker has acknowledged the message.
+//! A message to `$bridge/NAME/TOPIC` always waits for the remote broker.
+//!
+//! Such a client can also ask for the broker's health, which comes as a user property in CONNACK.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::http::{CLIENT_PREFIX, bridge_topic, is_for_http};
+use super::http::{CLIENT_PREFIX, bridge_topic, is_for_bridge, is_for_http};
 use crate::broker::Broker;
 use crate::broker::event::Cause;
-use crate::broker::ids::{BridgeNumber, ConnId};
+use crate::broker::ids::{BridgeNumber, ConnId, SessionKey};
 use crate::broker::routing::route::Publisher;
 use crate::broker::sessions::pending_delivery::DeliveryOptions;
 use crate::broker::storage::durable::MessageId;
+use crate::broker::storage::numbered::NumberedMessage;
 use crate::mqtt::packet::Connect;
 use crate::mqtt::{Message, QoS, Reason, Topic};
 
+/// The HTTP request whose message is being routed.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::broker) struct Request {
+    conn: ConnId,
+    names_bridge: bool,
+    /// Why a bridge does not take the message.
+    refusal: Option<Reason>,
+}
+
 impl Broker {
-    /// Gives a message to the bridge that its topic names. The acknowledgement waits until the
-    /// remote broker has the message.
-    pub(in crate::broker) fn publish_to_bridge(
+    /// Passes on the message of an HTTP request, and returns the reason code for its acknowledgement.
+    pub(in crate::broker) fn publish_request(
         &mut self,
         conn: ConnId,
         message: Message,
         origin: &Publisher,
     ) -> Reason {
+        let names_bridge = is_for_bridge(&message.topic);
+        let refused_before = self.refused_copies;
+        self.request = Some(Request { conn, names_bridge, refusal: None });
+        let reason = if names_bridge {
+            self.publish_to_bridge(message, origin)
+        } else if self.publish_message(message, Some(origin)) {
+            Reason::Success
+        } else {
+            Reason::NoMatchingSubscribers
+        };
+        match self.request.take().and_then(|request| request.refusal) {
+            Some(refusal) => refusal,
+            None if self.refused_copies > refused_before => Reason::QuotaExceeded,
+            None => reason,
+        }
+    }
+
+    /// Gives a message to the bridge that its topic names.
+    fn publish_to_bridge(&mut self, message: Message, origin: &Publisher) -> Reason {
         let settings = Arc::clone(&self.settings);
         let bridges = settings.bridges.iter().enumerate();
         let found = bridges.filter_map(|(at, bridge)| {
@@ -55,20 +85,35 @@ impl Broker {
         self.emit_published(&numbered, Some(origin));
         let renamed = self.assign_id(Message { topic, ..Message::clone(&numbered.message) });
         self.emit_taken_out(BridgeNumber(bridge), None, &numbered, &renamed);
-        if options.qos == QoS::AtMostOnce {
-            self.deliver(key, &renamed, options);
-            return Reason::Success;
-        }
-        self.awaited_deliveries.insert(renamed.id, conn);
-        self.deliver(key, &renamed, options);
-        // If `deliver` has dropped the message, `delivery_ended` has removed the entry.
-        if !self.awaited_deliveries.contains_key(&renamed.id) {
-            return Reason::QuotaExceeded;
-        }
-        if let Some(connection) = self.connections.get_mut(&conn) {
-            connection.awaited_delivery = Some(renamed.id);
-        }
+        self.deliver_to_bridge(key, &renamed, options);
         Reason::Success
+    }
+
+    /// Delivers a message to the session of a bridge. If it is that of an HTTP request, the request
+    /// is refused when the bridge discards it, and waits as long as the bridge still could.
+    pub(in crate::broker) fn deliver_to_bridge(
+        &mut self,
+        key: SessionKey,
+        numbered: &NumberedMessage,
+        options: DeliveryOptions,
+    ) {
+        if let Some(request) = &mut self.request {
+            let session = &self.sessions[key];
+            let is_acknowledged = options.qos > QoS::AtMostOnce;
+            let can_queue =
+                session.persistent && (is_acknowledged || self.settings.limits.queue_qos0_messages);
+            let is_saved = session.persistent && self.settings.persistence;
+            if session.conn.is_none() && !can_queue {
+                request.refusal = Some(Reason::ImplementationSpecificError);
+            } else if is_acknowledged
+                && (request.names_bridge || !is_saved)
+                && let Some(connection) = self.connections.get_mut(&request.conn)
+            {
+                connection.awaited_deliveries.push((key, numbered.id));
+                self.awaited_deliveries.insert((key, numbered.id), request.conn);
+            }
+        }
+        self.deliver(key, numbered, options);
     }
 
     /// The text of [`HEALTH`](super::http::HEALTH), with one line for each problem; `None` unless this CONNECT is a
@@ -110,16 +155,32 @@ impl Broker {
         self.connections.get(&conn).is_some_and(|connection| connection.is_for_http)
     }
 
-    /// A bridge has delivered or dropped a message. A client may wait for that.
-    pub(in crate::broker) fn delivery_ended(&mut self, message: MessageId, is_delivered: bool) {
-        let Some(conn) = self.awaited_deliveries.remove(&message) else { return };
-        let Some(connection) = self.connections.get_mut(&conn) else { return };
-        if connection.awaited_delivery == Some(message) {
-            connection.awaited_delivery = None;
-            if !is_delivered {
-                connection.refuse_held();
-            }
-            self.send_held();
+    /// The clean session of a bridge has ended with its messages.
+    pub(in crate::broker) fn refuse_waiting_requests(&mut self, key: SessionKey) {
+        let awaited = self.awaited_deliveries.keys().filter(|(session, _)| *session == key);
+        for (_, message) in awaited.copied().collect::<Vec<_>>() {
+            self.delivery_ended(key, message, false);
         }
+    }
+
+    /// A session has got or dropped a message. If it is that of a bridge, a request may wait for that.
+    pub(in crate::broker) fn delivery_ended(
+        &mut self,
+        key: SessionKey,
+        message: MessageId,
+        is_delivered: bool,
+    ) {
+        let Some(conn) = self.awaited_deliveries.remove(&(key, message)) else { return };
+        let Some(connection) = self.connections.get_mut(&conn) else { return };
+        connection.awaited_deliveries.retain(|awaited| *awaited != (key, message));
+        // While the request is routed, it has no acknowledgement yet that could be changed or sent.
+        if let Some(request) = self.request.as_mut().filter(|request| request.conn == conn) {
+            request.refusal = Some(Reason::QuotaExceeded);
+            return;
+        }
+        if !is_delivered {
+            connection.refuse_held();
+        }
+        self.send_held();
     }
 }

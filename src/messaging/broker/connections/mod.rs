@@ -10,7 +10,7 @@ pub(super) mod connection;
 pub(super) mod disconnect;
 pub(super) mod flow_control;
 pub mod http;
-mod http_requests;
+pub(super) mod http_requests;
 mod keep_alive;
 pub(super) mod mount_point;
 mod send;

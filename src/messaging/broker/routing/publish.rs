@@ -16,7 +16,6 @@ use crate::broker::Broker;
 use crate::broker::access::acl::Action;
 use crate::broker::access::service::Reaction;
 use crate::broker::connections::connection::PeerKind;
-use crate::broker::connections::http::is_for_bridge;
 use crate::broker::event::{DropReason, Event};
 use crate::broker::ids::{ConnId, SessionKey};
 use crate::broker::monitoring::sys_values::is_reserved_topic;
@@ -148,9 +147,7 @@ impl Broker {
         }
     }
 
-    /// Passes on an accepted message, and returns the reason code for its acknowledgement. A client
-    /// that stands for an HTTP request can address a bridge directly, and is told if a subscriber's
-    /// full queue has refused the message.
+    /// Passes on an accepted message, and returns the reason code for its acknowledgement.
     #[inline]
     pub(in crate::broker) fn publish_from_client(
         &mut self,
@@ -164,15 +161,12 @@ impl Broker {
             packet: self.incoming_packet(conn, publish, None),
             ..Publisher::of(key, self.sessions[key].client.clone())
         };
-        let refused_before = self.refused_copies;
-        if is_for_bridge(&publish.topic) && self.is_for_http(conn) {
-            self.publish_to_bridge(conn, message, &origin)
-        } else if !self.publish_message(message, Some(&origin)) {
-            Reason::NoMatchingSubscribers
-        } else if self.refused_copies > refused_before && self.is_for_http(conn) {
-            Reason::QuotaExceeded
-        } else {
+        if self.is_for_http(conn) {
+            self.publish_request(conn, message, &origin)
+        } else if self.publish_message(message, Some(&origin)) {
             Reason::Success
+        } else {
+            Reason::NoMatchingSubscribers
         }
     }
 

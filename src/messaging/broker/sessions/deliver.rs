@@ -311,7 +311,7 @@ impl Broker {
 
     /// Reports that the receiver has acknowledged a message.
     pub(in crate::broker) fn message_delivered(&mut self, key: SessionKey, message: MessageId) {
-        self.delivery_ended(message, true);
+        self.delivery_ended(key, message, true);
         if self.settings.trace {
             let client = self.sessions[key].client.clone();
             self.emit_event(Event::Delivered { message, client });
@@ -326,7 +326,7 @@ impl Broker {
         qos: QoS,
         reason: DropReason,
     ) {
-        self.delivery_ended(numbered.id, false);
+        self.delivery_ended(key, numbered.id, false);
         let topic = numbered.message.topic.clone();
         if is_reserved_topic(&topic) {
             return; // The broker's own statistics are of no interest.

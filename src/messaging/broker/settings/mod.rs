@@ -105,6 +105,8 @@ pub struct Standby {
     pub other: Address,
     /// Whether this machine is the standby at the first start: it has `standby_of`.
     pub is_standby: bool,
+    /// `standby_secret`: the same at both machines; empty if there is none.
+    pub secret: String,
     /// `without_standby refuse`: whether clients are refused while the other machine has no copy.
     pub refuse_alone: bool,
     /// `takeover_after`: how long the primary may be silent, in seconds.

@@ -21,10 +21,10 @@ use tokio::time::sleep;
 use super::inbox::{Inbox, InternalEvent, InternalSender, NetworkEvent};
 use super::outbox::{Action, Outbox, Progress};
 use super::password_checker::PasswordChecker;
-use crate::broker::ConnId;
+use crate::broker::{ConnId, http};
 use crate::mqtt::Packet;
 use crate::mqtt::codec::{DecodeError, Reader};
-use crate::mqtt::packet::ProtocolLevel;
+use crate::mqtt::packet::{Connect, ProtocolLevel};
 use crate::net::transport::stream::Stream;
 
 /// How long the rest of the outbox may take to be written after the owner has closed it.
@@ -134,10 +134,12 @@ impl ConnectionTask {
     ) -> Result<(), DecodeError> {
         loop {
             let before = buffer.len();
-            let (packets, result) = decode(buffer, reader);
+            let (mut packets, result) = decode(buffer, reader);
             let is_full = packets.len() == MAX_BATCH_PACKETS;
-            if !packets.is_empty() {
-                self.check_password(&packets[0]).await;
+            if let Some(first) = packets.first_mut() {
+                if let Packet::Connect(connect) = first {
+                    self.check_login(connect).await;
+                }
                 self.inbox.packets(self.conn, packets, before - buffer.len()).await;
             }
             result?;
@@ -147,11 +149,14 @@ impl ConnectionTask {
         }
     }
 
-    /// Tells the owner whether the password in a CONNECT is right, if it has to know that.
-    async fn check_password(&self, first: &Packet) {
-        if let Packet::Connect(connect) = first
-            && let Some(passwords) = &self.passwords
-            && let Some(is_correct) = passwords.check(connect, self.port, self.is_request).await
+    /// Tells the owner whether the password in a CONNECT is right, if it has to know that. An MQTT
+    /// client that claims to be an HTTP request does not get the rights of one.
+    async fn check_login(&self, connect: &mut Connect) {
+        if !self.is_request {
+            http::remove_mark(connect);
+        }
+        if let Some(passwords) = &self.passwords
+            && let Some(is_correct) = passwords.check(connect, self.port).await
         {
             let conn = self.conn;
             self.inbox.send(NetworkEvent::PasswordChecked { conn, is_correct }).await;

@@ -32,21 +32,13 @@ impl PasswordChecker {
     }
 
     /// Whether the password in a CONNECT is right; none if the broker does not need to know.
-    /// `port` is where the client came in, and `is_request` says whether that is an HTTP listener.
-    pub(in crate::net) async fn check(
-        &self,
-        connect: &Connect,
-        port: Option<u16>,
-        is_request: bool,
-    ) -> Option<bool> {
+    /// `port` is where the client came in.
+    pub(in crate::net) async fn check(&self, connect: &Connect, port: Option<u16>) -> Option<bool> {
         let hash = self.rules.borrow().at(port).hash_for(connect)?.clone();
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
         let connect = connect.clone();
         let check = move || {
-            // An MQTT client can claim to be a request, so the listener decides whether a key
-            // counts.
-            let is_correct =
-                is_password(&connect, &hash) || (is_request && is_key(&connect, &hash));
+            let is_correct = is_password(&connect, &hash) || is_key(&connect, &hash);
             drop(permit);
             is_correct
         };

@@ -34,8 +34,9 @@ use crate::net::transport::stream::Stream;
 pub enum Target {
     /// Each new connection is reset.
     Nowhere,
-    /// A broker in this process, which is reached without a socket.
-    Local(LocalConnector),
+    /// A broker in this process, which is reached without a socket, and the port whose rules apply:
+    /// see [`AccessRules::at`](crate::broker::AccessRules::at).
+    Local(LocalConnector, Option<u16>),
     Addr(SocketAddr),
     /// A host by its name, which is looked up for each connection.
     Host(Address),

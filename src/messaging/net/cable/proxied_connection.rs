@@ -272,7 +272,10 @@ pub(in crate::net) async fn dial_target(
     let dialled = async {
         match target {
             Target::Nowhere => Err("the target is not running".to_owned()),
-            Target::Local(connector) => connector.connect(client.clone()).await.map(Stream::Pipe),
+            Target::Local(connector, port) => {
+                let client = ClientInfo { port: *port, ..client.clone() };
+                connector.connect(client).await.map(Stream::Pipe)
+            }
             Target::Addr(address) => dial::dial_addr(*address).await.map(Stream::Tcp),
             Target::Host(address) => dial::dial(address, None).await.map(Stream::Tcp),
             Target::Tls(address, tls) => {

@@ -71,7 +71,9 @@ impl RequestClient {
 
     async fn publish_without_limit(mut self, message: &Message) -> Result<(), Error> {
         let id = if message.qos == QoS::AtMostOnce { None } else { Some(PacketId::MIN) };
-        self.send(Packet::Publish(Publish::of(message, id))).await?;
+        let publish =
+            Publish { properties: message.properties.clone(), ..Publish::of(message, id) };
+        self.send(Packet::Publish(publish)).await?;
         if id.is_none() {
             // The broker answers this after it has handled the message.
             self.send(Packet::PingReq).await?;
@@ -149,11 +151,12 @@ fn refusal_text(reason: Reason, message: &Message) -> String {
             format!("the broker's settings do not allow this: {reason}")
         }
         Reason::ImplementationSpecificError => {
-            "the bridge is not connected, and this message cannot be queued for it".to_owned()
+            "a bridge is not connected, and this message cannot be queued for it".to_owned()
         }
         Reason::NoMatchingSubscribers => format!("there is no bridge for {topic}"),
         Reason::QuotaExceeded => {
-            "a queue, the memory or the disk is full, so not all subscribers get the message"
+            "not all subscribers get the message: a queue, the memory or the disk is full, or a bridge \
+             could not deliver it"
                 .to_owned()
         }
         reason => format!("the message was not accepted: {reason}"),

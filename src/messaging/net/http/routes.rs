@@ -85,8 +85,8 @@ struct Publication {
     /// Whether the broker keeps the message for later subscribers. `retained` is another name for it.
     #[serde(default, alias = "retained")]
     retain: bool,
-    /// The name of a bridge: then the message is for the broker at its other end. If it is missing, empty
-    /// or `internal`, the message is for this broker.
+    /// The name of a bridge: then the message is only for the broker at its other end. With `internal`, it is
+    /// only for this broker. If it is missing or empty, it is for this broker and the rules of its bridges.
     broker: Option<String>,
 }
 
@@ -195,7 +195,8 @@ pub(super) fn routes() -> OpenApiRouter {
 
 /// Publish a message
 ///
-/// The answer comes when the broker has the message. With QoS 1 or 2 it will not lose it.
+/// The answer comes when the broker has the message. With QoS 1 or 2, each bridge that forwards it has then saved it on
+/// disk, or delivered it.
 #[utoipa::path(post, path = "/publish", request_body = Publication, responses(
     (status = 200, description = "The broker has the message.", body = PublishAnswer),
     (status = 400, description = "The request is not correct.", body = ErrorBody),
@@ -432,10 +433,11 @@ impl BrokerFacts {
     }
 
     /// Refuses a message that can reach nobody: the broker is disabled, and no bridge takes it.
-    fn refuse_if_unreachable(&self, topic: &Topic) -> Result<(), Error> {
+    fn refuse_if_unreachable(&self, message: &Message) -> Result<(), Error> {
+        let topic = &message.topic;
         let takes_it = |bridge: &BridgeFacts| bridge.rules.forward(Direction::Out, topic).is_some();
         let has_bridge = http::is_for_bridge(topic) || self.bridges.iter().any(takes_it);
-        if !self.is_disabled || has_bridge {
+        if !self.is_disabled || (has_bridge && !http::is_internal(message)) {
             return Ok(());
         }
         let text = format!("the broker is not running, and no bridge forwards {topic}");
@@ -474,11 +476,19 @@ impl BrokerFacts {
         let qos = qos.ok_or_else(|| Error::bad_request("`qos` must be 0, 1 or 2"))?;
         let parse = |topic: &str| Topic::parse(topic).map_err(Error::bad_request);
         let mut topic = parse(&topic)?;
-        if let Some(name) = broker
-            && !matches!(name.as_str(), "" | "internal")
-        {
-            self.check_bridge_exists(&name)?;
-            topic = parse(&http::bridge_topic(&name, topic.as_str()))?;
+        let mut properties = Properties::NONE;
+        match broker.as_deref().unwrap_or_default() {
+            "" => {}
+            "internal" if http::is_for_bridge(&topic) => {
+                return Err(Error::bad_request(
+                    "the topic names a bridge, but `broker` is `internal`",
+                ));
+            }
+            "internal" => properties = Properties::of(&[http::INTERNAL]),
+            name => {
+                self.check_bridge_exists(name)?;
+                topic = parse(&http::bridge_topic(name, topic.as_str()))?;
+            }
         }
         let payload = payload.map_or_else(String::new, |payload| {
             // A JSON string loses its quotes. Other JSON, such as `1.50`, stays as it was written.
@@ -488,8 +498,9 @@ impl BrokerFacts {
             let text = format!("a payload has at most {} bytes here", self.max_payload_bytes);
             return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, text));
         }
-        self.refuse_if_unreachable(&topic)?;
-        Ok(Message::new(topic, payload, qos, retain))
+        let message = Message { properties, ..Message::new(topic, payload, qos, retain) };
+        self.refuse_if_unreachable(&message)?;
+        Ok(message)
     }
 }
 

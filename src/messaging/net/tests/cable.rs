@@ -342,7 +342,7 @@ fn local_broker(name: &str) -> (BrokerHandle, SharedCable, CableListener) {
     let options = StartOptions::in_memory(name, Settings::default(), Vec::new());
     let broker = BrokerHandle::start(options).expect("no listener to fail");
     let cable = SharedCable::default();
-    let target = Target::Local(broker.local_connector());
+    let target = Target::Local(broker.local_connector(), None);
     let listener =
         CableListener::start(cable.clone(), target, Observer::disabled()).expect("a port");
     (broker, cable, listener)

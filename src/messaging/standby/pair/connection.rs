@@ -7,10 +7,11 @@
 use std::time::Duration;
 
 use super::{GivesWay, Link, NEVER_CONFIRMED, Pair, Phase};
+use crate::broker::access::knows_secret;
 use crate::broker::durable::StoredRole;
-use crate::broker::{ConnId, Input, Output};
+use crate::broker::{ConnId, Event, Input, Output};
 use crate::mqtt::packet::{ConnAck, ProtocolLevel};
-use crate::mqtt::{Packet, Reason};
+use crate::mqtt::{ClientId, Packet, Reason};
 use crate::standby::LINK;
 use crate::standby::link::{Claim, Introduction, LinkMessage, records_of};
 
@@ -67,6 +68,12 @@ impl Pair {
         if let Packet::Connect(connect) = &packet
             && let Some(other) = Introduction::of(&connect.properties)
         {
+            self.waiting.remove(&conn);
+            // The broker took this connection for a client's, and must forget it.
+            self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
+            if !knows_secret(connect, &self.options.secret) {
+                return self.refuse_stranger(conn, connect.client_id.clone());
+            }
             return self.other_connects(conn, other);
         }
         if self.waiting.remove(&conn) {
@@ -75,12 +82,33 @@ impl Pair {
         self.forward(Input::Packet { conn, packet });
     }
 
+    /// Refuses a connection that claims to be the other machine, and has another secret.
+    fn refuse_stranger(&mut self, conn: ConnId, client: ClientId) {
+        let reason = "it does not have this machine's `standby_secret`";
+        let event = Event::Refused { client: Some(client), reason: reason.to_owned() };
+        let answer = ConnAck { reason: Reason::NotAuthorized, ..ConnAck::default() };
+        let packet = Packet::ConnAck(answer);
+        self.outputs.extend([Output::Event(event), Output::Send { conn, packet }]);
+        self.close(conn, reason);
+    }
+
+    /// The other machine lives, and may serve clients without this one. So this one must neither
+    /// take over nor start alone.
+    fn refused_by_other(&mut self) {
+        self.silent_checks = 0;
+        if let Phase::Standby { can_take_over } = &mut self.phase {
+            *can_take_over = false;
+        }
+        let other = &self.options.other;
+        self.say(&format!(
+            "is refused by the broker at {other}: both need the same `standby_secret`"
+        ));
+        self.close_link("the other machine refuses the login");
+    }
+
     /// The other machine has connected. Of two primaries, the one with fewer starts follows. Each start raises
     /// the number, so a copy from an earlier run has a lower one than the primary, if the primary has its store.
     fn other_connects(&mut self, conn: ConnId, other: Introduction) {
-        self.waiting.remove(&conn);
-        // The broker took this connection for a client's, and must forget it.
-        self.forward(Input::Closed { conn, reason: "it is the other machine".to_owned() });
         let own_starts = self.state.role.start_count;
         let other_is_primary = other.claim != Claim::Standby;
         if matches!(self.phase, Phase::Standby { .. }) {
@@ -176,6 +204,9 @@ impl Pair {
 
     /// Handles the other machine's CONNACK: this machine follows, takes over, or closes the link.
     fn other_answers(&mut self, conn: ConnId, answer: &ConnAck) {
+        if answer.reason == Reason::NotAuthorized {
+            return self.refused_by_other();
+        }
         let Some(other) = Introduction::of(&answer.properties) else {
             let text = format!(
                 "cannot work with the broker at {}: that needs the option `standby` or `standby_of`",

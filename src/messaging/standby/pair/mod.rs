@@ -235,6 +235,13 @@ impl Pair {
             broker.reload(new);
         }
         self.settings.reload(new);
+        // The machine at the other end has shown only the old secret.
+        if let Some(standby) = &new.standby
+            && standby.secret != self.options.secret
+        {
+            self.options.secret.clone_from(&standby.secret);
+            self.close_link("`standby_secret` has changed");
+        }
     }
 
     /// Whether its standby has its whole state.
@@ -305,7 +312,8 @@ impl Pair {
                     return self.close(conn, "there is a connection already");
                 }
                 self.link = Some(Link::new(conn, false));
-                self.outputs.push(Output::Send { conn, packet: self.introduction().to_connect() });
+                let packet = self.introduction().to_connect(&self.options.secret);
+                self.outputs.push(Output::Send { conn, packet });
             }
             Input::DialFailed { bridge: LINK, .. } => {
                 self.is_dialling = false;

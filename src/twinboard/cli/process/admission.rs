@@ -12,11 +12,9 @@ use twinboard_messaging::broker::transport::Protocol;
 
 use super::log::Log;
 
-/// Writes a line for each listener, and a warning for each HTTP listener that is less protected
-/// than MQTT. `default_port` is the port of a configuration without a listener.
+/// Writes a line for each listener. `default_port` is the port of a configuration without a listener.
 pub(in crate::cli) fn log_admission(log: &mut Log, conf: &Config, default_port: u16) {
-    let ports = conf.reach();
-    for reach in &ports {
+    for reach in &conf.reach() {
         let port = if conf.listeners.is_empty() { default_port } else { reach.listener.port };
         let protocol = match (is_http(reach), reach.is_text) {
             (true, _) => "HTTP",
@@ -30,25 +28,6 @@ pub(in crate::cli) fn log_admission(log: &mut Log, conf: &Config, default_port: 
             LogType::Notice,
             &format!("port {port} ({protocol} {tls} TLS, for {from}) {whom}"),
         );
-    }
-    warn_of_open_http(log, &ports);
-}
-
-fn warn_of_open_http(log: &mut Log, ports: &[ListenerReach]) {
-    let (http, mqtt): (Vec<_>, Vec<_>) = ports.iter().partition(|reach| is_http(reach));
-    for open in http.iter().filter(|reach| reach.login == Login::None) {
-        let difference = if mqtt.iter().any(|reach| reach.login != Login::None) {
-            "MQTT needs a login, but HTTP does not"
-        } else if open.from_network && mqtt.iter().any(|reach| !reach.from_network) {
-            "MQTT is for this machine only, but HTTP is not"
-        } else {
-            continue;
-        };
-        let port = open.listener.port;
-        let text = format!(
-            "warning: {difference}: port {port} accepts requests from anyone who reaches it"
-        );
-        log.line(LogType::Warning, &text);
     }
 }
 
@@ -70,7 +49,6 @@ fn admitted(conf: &Config, reach: &ListenerReach) -> &'static str {
             "accepts only requests with a key or a password"
         }
         Login::Password if has_users => "accepts only clients with a password",
-        // This broker loads no plugins.
         Login::CertificateAndPassword
         | Login::Password
         | Login::Plugin

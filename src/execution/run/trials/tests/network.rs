@@ -175,7 +175,7 @@ impl Network {
         let target = Endpoint::Board(self.subject.board.clone());
         self.builder.connection_opened(
             number,
-            &CableEnds { cable: self.subject.cable(), dialer, target },
+            &CableEnds::new(self.subject.cable(), dialer, target),
             String::new(),
         );
         self.inboxes.insert(number, Vec::new());

@@ -69,7 +69,7 @@ impl<'a> Hop<'a> {
             (_, Some(delivery)) if delivery.progress.arrived() => self.after_arrival(delivery)?,
             (_, Some(delivery)) => self.before_arrival(delivery),
         };
-        if reason == Reason::Miss(Miss::Dropped(DropReason::NotAllowed)) {
+        if let Reason::Miss(Miss::Dropped(DropReason::NotAllowed | DropReason::Internal)) = reason {
             return Some(Finding::Forbidden);
         }
         if matches!(reason, Reason::Miss(_) | Reason::Doubt(_)) && self.may_come_as_retained() {

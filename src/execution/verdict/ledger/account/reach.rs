@@ -228,8 +228,12 @@ impl Ledger {
         topic: &Topic,
     ) -> bool {
         let of_native = || self.system.access_lists.get(session.broker.as_board()?);
-        let acl = self.brokers.access_list(&session.broker).or_else(of_native);
-        let (Some(acl), Some(login)) = (acl, login) else { return true };
+        let Some(login) = login else { return true };
+        let acl = match login.acl_port {
+            Some(port) => self.system.listener_acl(&session.broker, port),
+            None => self.brokers.access_list(&session.broker).or_else(of_native),
+        };
+        let Some(acl) = acl else { return true };
         acl.allows(action, topic, &session.client, login.user.as_deref())
     }
 }

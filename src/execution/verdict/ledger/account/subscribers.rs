@@ -32,6 +32,8 @@ pub(super) enum Identity {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Login {
     pub user: Option<String>,
+    /// See [`Connection::acl_port`](crate::trace::Connection::acl_port).
+    pub acl_port: Option<u16>,
     pub is_clean: bool,
     pub cable: CableName,
     /// The number and the time of the entry with that CONNECT.
@@ -43,6 +45,7 @@ impl Login {
     pub(super) fn of(connection: &TrackedConnection) -> Self {
         Self {
             user: connection.connect.username.clone(),
+            acl_port: connection.ends.acl_port,
             is_clean: !connection.connect.keeps_session(),
             cable: connection.ends.cable.clone(),
             entry: connection.connect_entry,

@@ -146,14 +146,15 @@ impl World {
             for target in targets {
                 let node = self.node(target);
                 let broker = self.system.node(target).name.clone();
-                let address = if node.run().is_alive() { node.target() } else { None };
+                let listeners = if node.run().is_alive() { node.targets() } else { None };
+                let listeners = listeners.unwrap_or_default();
                 // A program that sends lines of text needs the broker's translator to MQTT.
                 let text = match node {
                     LiveNode::Broker(broker) => Some(Arc::clone(&broker.text)),
                     LiveNode::Program(_) | LiveNode::Command(_) | LiveNode::Balancer(_) => None,
                 };
                 if let LiveNode::Command(command) = self.node_mut(index)
-                    && let Err(error) = command.set_open(&broker, address.as_ref(), text).await
+                    && let Err(error) = command.set_open(&broker, &listeners, text).await
                 {
                     self.record.last_error =
                         Some(format!("the port of {name} cannot be opened again: {error}"));

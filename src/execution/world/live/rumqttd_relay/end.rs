@@ -7,9 +7,11 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::SystemTime;
 
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
 use twinboard_configuration::system::Broker;
-use twinboard_messaging::broker::{BridgeSettings, Limits};
+use twinboard_messaging::broker::password::PasswordHash;
+use twinboard_messaging::broker::{Access, BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe,
 };
@@ -21,12 +23,24 @@ use twinboard_messaging::program::driver::{describe_io, describe_refusal};
 
 use super::memory::Progress;
 use crate::engine::mosquitto::{self, SavedState};
+use crate::world::live::seed;
 
 /// Stands for the start of an external broker, which may have restarted while Twinboard did not run.
 static OWN_START: LazyLock<SystemTime> = LazyLock::new(SystemTime::now);
 
+/// The login of relays at the private port of their own native broker. It is new in each process.
+const USER: &str = "relay";
+static PASSWORD: LazyLock<String> = LazyLock::new(|| format!("{:016x}{:016x}", seed(), seed()));
+
+/// The rules for that port, which passes by the logins and the ACL of the config file.
+pub(in crate::world::live) fn only_for_relays() -> Access {
+    let users = [(USER.to_owned(), PasswordHash::unsalted(PASSWORD.as_bytes()))];
+    Access { allow_anonymous: false, users: Some(users.into()), acl: None }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerKind {
+    Native,
     PlainRumqttd,
     RumqttdWithJournal,
     Other,
@@ -34,7 +48,7 @@ pub(super) enum BrokerKind {
 
 impl BrokerKind {
     pub(super) fn is_rumqttd(self) -> bool {
-        self != Self::Other
+        matches!(self, Self::PlainRumqttd | Self::RumqttdWithJournal)
     }
 }
 
@@ -76,6 +90,7 @@ impl End {
             kind: match broker {
                 Some(broker) if broker.has_journal() => BrokerKind::RumqttdWithJournal,
                 Some(broker) if broker.is_plain_rumqttd() => BrokerKind::PlainRumqttd,
+                Some(broker) if broker.engine == Engine::Native => BrokerKind::Native,
                 _ => BrokerKind::Other,
             },
             max_inflight: broker.map_or_else(
@@ -101,9 +116,10 @@ impl End {
         bridge: &BridgeSettings,
     ) -> Result<(QueryClient, bool), String> {
         let is_remote = self.way == Direction::In;
-        // The login is only for the remote broker, and a password needs a user name.
-        let (username, password) = match &bridge.remote_username {
+        // The bridge's login is only for the remote broker, and a password needs a user name.
+        let (username, password) = match bridge.remote_username.as_deref() {
             Some(username) if is_remote => (Some(username), bridge.remote_password.as_ref()),
+            _ if !is_remote && self.kind == BrokerKind::Native => (Some(USER), Some(&*PASSWORD)),
             _ => (None, None),
         };
         loop {
@@ -116,7 +132,7 @@ impl End {
                     bridge.local_cleansession
                 },
                 keep_alive_s: bridge.keepalive_interval.as_secs().try_into().unwrap_or(u16::MAX),
-                username: username.cloned(),
+                username: username.map(str::to_owned),
                 password: password.cloned().map(Into::into),
                 will: self.state_message(bridge, false).map(Into::into),
                 ..Connect::unknown(ProtocolLevel::V311)

@@ -50,6 +50,8 @@ pub(super) struct SimConnection {
     pub(super) dialer: ConnectionEnd,
     pub(super) target: ConnectionEnd,
     pub(super) cable: CableName,
+    /// The port of the target's listener, unless that is its first one.
+    port: Option<u16>,
     /// The MQTT version; `None` until the first CONNECT.
     level: Option<ProtocolLevel>,
     /// Whether a CONNECT has had the bridge flag.
@@ -282,8 +284,12 @@ impl Sim {
         if std::mem::replace(&mut connection.accepted, true) {
             return;
         }
+        let port = connection.port;
         if self.nodes[node.0].accepts() {
             self.input(node, Input::Accepted { conn });
+            if let Some(port) = port {
+                self.input(node, Input::Port { conn, port });
+            }
         } else {
             self.cut_connection(number);
         }
@@ -396,12 +402,13 @@ impl Sim {
     }
 
     /// Opens a connection through a cable. The target knows of it at once, unless the cable is
-    /// silent.
+    /// silent. `port` is `None` for the target's first listener.
     pub(super) fn add_connection(
         &mut self,
         cable: &CableName,
         dialer: ConnectionEnd,
         target: ConnectionEnd,
+        port: Option<u16>,
     ) {
         let number = self.connections.next;
         self.connections.next += 1;
@@ -410,6 +417,7 @@ impl Sim {
             dialer,
             target,
             cable: cable.clone(),
+            port,
             level: None,
             is_of_bridge: false,
             tracker: ConnectionTracker::default(),
@@ -423,7 +431,7 @@ impl Sim {
         self.connections.all.insert(number, connection);
         self.connections.by_end.insert(dialer, number);
         self.connections.by_end.insert(target, number);
-        self.record_opened(number, cable, dialer, target);
+        self.record_opened(number, cable, dialer, target, port);
         if !silent {
             self.accept(number);
         }

@@ -3,7 +3,7 @@
 
 use std::assert_matches;
 
-use crate::broker::connections::http::{PROPERTY, bridge_topic};
+use crate::broker::connections::http::{INTERNAL, PROPERTY, bridge_topic};
 use crate::broker::tests::test_bench::*;
 
 /// A broker whose bridge has no rule for the tests' topics, and a client whose CONNECT has
@@ -131,4 +131,74 @@ fn the_longer_name_of_two_bridges_is_meant() {
     let queued =
         bench.broker.status().bridges.iter().map(|bridge| bridge.queued).collect::<Vec<_>>();
     assert_eq!(queued, [0, 1]);
+}
+
+/// Gives the broker a bridge whose rule forwards the topic `t`.
+fn forward_t(settings: &mut Settings) {
+    settings.bridges = vec![bridge(&[("t", Direction::Out, Q1, "", "")])];
+}
+
+#[test]
+fn a_message_that_a_bridge_discards_is_refused() {
+    let refused = Packet::PubAck(Ack::with_reason(id(1), Reason::ImplementationSpecificError));
+    let (mut clean, client) = bench(|settings| {
+        forward_t(settings);
+        settings.bridges[0].local_cleansession = true;
+    });
+    clean.send(client, publish("t", "x", Q1, 1));
+    clean.expect(client, [refused.clone()]);
+    let (mut rule_with_qos_0, client) = bench(|_| {});
+    rule_with_qos_0.send(client, publish("other", "x", Q1, 1));
+    rule_with_qos_0.expect(client, [refused]);
+    let (mut message_with_qos_0, client) = bench(forward_t);
+    message_with_qos_0.send(client, publish("t", "x", Q0, 0));
+    message_with_qos_0.expect_disconnect(client, Reason::ImplementationSpecificError);
+}
+
+#[test]
+fn the_acknowledgement_waits_for_a_bridge_whose_queue_is_not_on_disk() {
+    for (has_disk, is_clean) in [(false, false), (true, true), (true, false)] {
+        let (mut bench, client) = bench(|settings| {
+            forward_t(settings);
+            settings.persistence = has_disk;
+            settings.bridges[0].local_cleansession = is_clean;
+        });
+        let link = bench.connect_bridge(NO_SESSION);
+        let reader = bench.connect("reader", CLEAN);
+        bench.subscribe(reader, "t", Q1);
+        bench.send(client, publish("t", "x", Q1, 1));
+        bench.send(reader, puback(1));
+        if has_disk && !is_clean {
+            bench.expect(client, [puback(1)]);
+            continue;
+        }
+        bench.expect(client, []);
+        bench.send(link, puback(1));
+        bench.expect(client, [puback(1)]);
+    }
+}
+
+#[test]
+fn a_message_that_ends_with_the_connection_of_a_clean_bridge_is_refused() {
+    let (mut bench, client) = bench(|settings| {
+        forward_t(settings);
+        settings.bridges[0].local_cleansession = true;
+    });
+    let link = bench.connect_bridge(NO_SESSION);
+    bench.send(client, publish("t", "x", Q1, 1));
+    bench.cut(link);
+    bench.expect(client, [Packet::PubAck(Ack::with_reason(id(1), Reason::QuotaExceeded))]);
+}
+
+#[test]
+fn an_internal_message_crosses_no_bridge_even_as_a_retained_one_after_a_restart() {
+    let (mut bench, client) = bench(forward_t);
+    let Packet::Publish(mut message) = retain(publish("t", "private", Q1, 1)) else { panic!() };
+    message.properties = Properties::of(&[INTERNAL]);
+    bench.send(client, Packet::Publish(message));
+    bench.expect(client, [puback(1)]);
+    bench.power_cycle(|_| {});
+    assert_eq!(bench.broker.status().retained, 1);
+    let link = bench.connect_bridge(NO_SESSION);
+    assert_eq!(bench.take_bridge_sent(link), []);
 }

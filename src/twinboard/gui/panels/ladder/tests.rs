@@ -47,7 +47,7 @@ impl TestTrace {
 
     fn open(&mut self, connection: u64, dialer: Option<Endpoint>, target: Endpoint) {
         let cable = CableName::new(&format!("cable{connection}"));
-        let ends = CableEnds { cable, dialer, target };
+        let ends = CableEnds::new(cable, dialer, target);
         self.builder.connection_opened(connection, &ends, "127.0.0.1:9".to_owned());
     }
 
