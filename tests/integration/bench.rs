@@ -4,6 +4,10 @@
 use std::process::{Command, Output};
 
 use serde_json::Value;
+use twinboard::mqtt::QoS;
+
+use crate::common::client::{Client, ClientEvent};
+use crate::common::process::{Process, free_port};
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 
@@ -102,6 +106,68 @@ fn the_growth_benchmark_has_a_point_for_each_step() {
     assert_eq!(counts.collect::<Vec<_>>(), [vec![1, 10], topics.clone(), topics.clone(), topics]);
     let svg = std::fs::read_to_string(svg).expect("a file");
     assert!(svg.starts_with("<svg") && svg.contains("killed broker"));
+}
+
+/// A broker of the user, with a retained message and a persistent session that have names like the
+/// bench's own.
+fn users_broker(folder: &std::path::Path) -> Process {
+    let mut broker = Process::new(TWINBOARD, folder, "own", free_port(), "max_queued_messages 0");
+    broker.start();
+    let mut client = Client::new("takes", false);
+    client.connect(broker.address()).expect("a connection");
+    client.publish("load/retained/0000001", "mine", QoS::AtLeastOnce, true).expect("sent");
+    client.finish().expect("acknowledged");
+    broker
+}
+
+fn expect_only_the_users_things(broker: &Process) {
+    let mut client = Client::new("takes", false);
+    assert!(client.connect(broker.address()).expect("a connection"), "the session is gone");
+    client.subscribe("#", QoS::AtMostOnce).expect("a subscription");
+    let retained = client.ping().expect("an answer");
+    let payloads: Vec<_> = retained.iter().map(|message| &message.payload[..]).collect();
+    assert!(payloads == [b"mine"], "{} retained messages", payloads.len());
+}
+
+#[test]
+fn a_broker_of_the_user_is_left_as_it_was() {
+    for line in [
+        "bench --load retained-flood qos1-4-4 --retained 3000",
+        "bench --load retained-flood --retained 300 --protocol 5",
+        "bench growth --topics 30 --connections 10",
+    ] {
+        let folder = tempfile::tempdir().expect("a folder");
+        let broker = users_broker(folder.path());
+        let output = Command::new(TWINBOARD)
+            .args(line.split(' '))
+            .args(["--seconds", "0.05", "--rounds", "1", "--engine", &broker.address().to_string()])
+            .output()
+            .expect("twinboard starts");
+        assert!(output.status.success(), "{output:?}");
+        expect_only_the_users_things(&broker);
+    }
+}
+
+#[test]
+#[cfg(unix)]
+fn an_interrupted_bench_removes_its_retained_messages() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let broker = users_broker(folder.path());
+    let mut observer = Client::new("observer", true);
+    observer.connect(broker.address()).expect("a connection");
+    observer.subscribe("load/+/retained/0000100", QoS::AtMostOnce).expect("a subscription");
+    let bench = Command::new(TWINBOARD)
+        .args(["bench", "--load", "retained-flood", "--retained", "9000000", "--format", "json"])
+        .args(["--engine", &broker.address().to_string()])
+        .stdout(std::process::Stdio::piped())
+        .spawn()
+        .expect("twinboard starts");
+    let arrived = observer.receive();
+    let signalled = Command::new("kill").args(["-INT", &bench.id().to_string()]).status();
+    let report = to_report(&bench.wait_with_output().expect("it ends"));
+    assert!(matches!(arrived, Ok(ClientEvent::Arrived(_))) && signalled.is_ok());
+    assert_eq!(report["ended_early"], true);
+    expect_only_the_users_things(&broker);
 }
 
 #[test]

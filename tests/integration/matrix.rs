@@ -45,3 +45,14 @@ fn a_message_that_rumqttd_loses_is_reported() {
     assert_eq!(outcome["outcome"], "cannot");
     assert!(outcome["why"].as_str().expect("words").contains("rumqttd"), "{outcome}");
 }
+
+#[test]
+fn no_trial_runs_on_a_broker_of_the_user() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let engine = format!("remote:{}", listener.local_addr().expect("bound"));
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_twinboard"))
+        .args(["matrix", "--only", "retained state", "--engine", &engine])
+        .output()
+        .expect("twinboard starts");
+    assert_eq!(output.status.code(), Some(2), "{output:?}");
+}

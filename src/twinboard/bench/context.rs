@@ -40,7 +40,7 @@ impl LoadContext<'_> {
         name: &str,
     ) -> Result<(ConnectionId, u16), LoadError> {
         let connection = net.dial(nodes)?;
-        packet::connect(net.out(connection), &self.connect_options(name));
+        self.write_connect(net.out(connection), name);
         net.flush(connection)?;
         let allowed = self.wait_for(net, connection, PacketKind::ConnAck, "connecting")?;
         Ok((connection, allowed))
@@ -96,13 +96,20 @@ impl LoadContext<'_> {
         self.wait_for(net, connection, PacketKind::SubAck, "subscribing").map(|_| ())
     }
 
-    pub fn connect_options<'n>(&self, name: &'n str) -> ConnectOptions<'n> {
-        ConnectOptions {
+    /// Writes the CONNECT of the client with this name.
+    pub fn write_connect(&self, out: &mut Vec<u8>, name: &str) {
+        let options = ConnectOptions {
             protocol: self.options.protocol,
-            client_id: name,
+            client_id: &format!("{}{name}", self.target.client_prefix),
             keep_alive_s: KEEP_ALIVE_S,
             persistent_session: self.target.persistent_sessions,
-        }
+        };
+        packet::connect(out, &options);
+    }
+
+    /// The whole topic or filter that ends with `name`.
+    pub fn topic(&self, name: &str) -> String {
+        format!("{}{name}", self.target.topic_prefix)
     }
 
     pub fn check_stop(&self) -> Result<(), LoadError> {

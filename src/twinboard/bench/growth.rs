@@ -7,6 +7,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use super::cleanup;
 use super::curve::{Curve, Growth, Measure, Point};
 use super::loads::stream::{self, Shape};
 use super::loads::{flood, idle, traffic};
@@ -22,8 +23,7 @@ use crate::bench::results::{LoadResult, Spread, to_f64};
 const QOS: u8 = 1;
 /// The measured traffic beside idle connections.
 const ONE_TO_ONE: Shape = Shape { publishers: 1, subscribers: 1, qos: QOS };
-const RETAINED_TOPIC: &str = "load/retained/";
-const SUBSCRIBED_TOPIC: &str = "load/one/";
+const SUBSCRIBED_TOPIC: &str = "one/";
 const FILTERS_PER_SUBSCRIBE: usize = 100;
 /// Unacknowledged messages of the publisher that fills the broker.
 const FILL_WINDOW: u16 = 1000;
@@ -79,7 +79,14 @@ impl GrowthBench {
                 };
                 let outcome = match target.missing() {
                     Some(why) => Err(LoadError::Start(why.to_owned())),
-                    None => self.grow(measure, target, stop, &mut push),
+                    None if measure == Measure::Restart => self.restarts(target, stop, &mut push),
+                    None => target.start(&self.options, false, stop).and_then(|running| {
+                        let grown = self.grow(measure, &running, stop, &mut push);
+                        if let Err(left) = cleanup::remove_retained(&running, &self.options) {
+                            growth.errors.push(format!("{} on {target}: {left}", measure.what()));
+                        }
+                        grown
+                    }),
                 };
                 if let Err(error) = outcome
                     && !stop.load(Ordering::Relaxed)
@@ -96,15 +103,11 @@ impl GrowthBench {
     fn grow(
         &self,
         measure: Measure,
-        target: &Target,
+        running: &RunningTarget,
         stop: &AtomicBool,
         push: &mut impl FnMut(Point),
     ) -> Result<(), LoadError> {
-        if measure == Measure::Restart {
-            return self.restarts(target, stop, push);
-        }
-        let running = target.start(&self.options, false, stop)?;
-        let context = &LoadContext { target: &running, options: &self.options, stop };
+        let context = &LoadContext { target: running, options: &self.options, stop };
         let mut net = Net::new()?;
         let mut memory = MemoryGrowth::default();
         let mut reached = 0;
@@ -125,10 +128,10 @@ impl GrowthBench {
                 None => idle::connect(context, &mut net, numbers)?,
             }
             let (topic, retain) = match measure {
-                Measure::Retained => (RETAINED_TOPIC, true),
-                _ => (SUBSCRIBED_TOPIC, false),
+                Measure::Retained => (context.topic(flood::TOPIC), true),
+                _ => (context.topic(SUBSCRIBED_TOPIC), false),
             };
-            let options = context.publish_options(topic, QOS, 0);
+            let options = context.publish_options(&topic, QOS, 0);
             let options = PublishOptions { retain, numbered: true, ..options };
             push(memory.point(context, count, || match measure {
                 Measure::Connections => stream::run(context, ONE_TO_ONE),
@@ -220,7 +223,7 @@ impl MemoryGrowth {
 fn fill(context: &LoadContext<'_>, numbers: std::ops::Range<u64>) -> Result<(), LoadError> {
     let options = Options { window: FILL_WINDOW, ..context.options.clone() };
     let context = LoadContext { options: &options, ..*context };
-    flood::publish_retained(&context, &mut Net::new()?, RETAINED_TOPIC, numbers).map(|_| ())
+    flood::publish_retained(&context, &mut Net::new()?, numbers).map(|_| ())
 }
 
 /// Subscribes to the topics with these numbers.
@@ -230,7 +233,8 @@ fn subscribe(
     subscriber: ConnectionId,
     numbers: std::ops::Range<u64>,
 ) -> Result<(), LoadError> {
-    let filters: Vec<_> = numbers.map(|number| numbered_topic(SUBSCRIBED_TOPIC, number)).collect();
+    let topic = context.topic(SUBSCRIBED_TOPIC);
+    let filters: Vec<_> = numbers.map(|number| numbered_topic(&topic, number)).collect();
     for chunk in filters.chunks(FILTERS_PER_SUBSCRIBE) {
         let chunk: Vec<_> = chunk.iter().map(String::as_str).collect();
         context.add_subscriptions(net, subscriber, &chunk, QOS)?;

@@ -32,6 +32,8 @@
 //!   broker make the exit status 1.
 //! - For `durable`, clients have persistent sessions, so every message of QoS 1 and 2 is written to
 //!   disk before it is acknowledged. For all other targets they have clean sessions.
+//! - At an address, topics and client ids have a random part, and the retained messages of a load are
+//!   removed after it.
 //! - Processor time and memory come from the kernel. With a bridge, both brokers are added.
 //!
 //! `bench growth` fills one broker step by step instead, and measures at each step.
@@ -48,6 +50,7 @@
 //! - For an address, processor time and memory are unknown, and so are its other clients.
 
 mod chart;
+mod cleanup;
 mod context;
 pub mod curve;
 mod error;
@@ -118,7 +121,7 @@ impl Bench {
                         continue;
                     }
                     on_progress(Progress::Started(load, round, target));
-                    let outcome = self.run_once(load, target, cell, stop);
+                    let outcome = self.run_once(load, target, cell, &mut report.errors, stop);
                     // If another broker loses messages or stalls, that is a result, not an error.
                     if let Err(why) = &outcome
                         && !is_stopped()
@@ -139,15 +142,23 @@ impl Bench {
     }
 
     /// Runs one load once and adds the result to its cell. Fails if the value is not valid.
+    /// `errors` gets a failure to clean up.
     fn run_once(
         &self,
         load: &Load,
         target: &Target,
         cell: &mut Cell,
+        errors: &mut Vec<String>,
         stop: &AtomicBool,
     ) -> Result<f64, String> {
         let started = target.start(&self.options, matches!(load.kind, Kind::Bridge(_)), stop);
-        let run = |target| load.run(&LoadContext { target: &target, options: &self.options, stop });
+        let run = |running| {
+            let result = load.run(&LoadContext { target: &running, options: &self.options, stop });
+            if let Err(left) = cleanup::remove_retained(&running, &self.options) {
+                errors.push(format!("{} on {target}: {left}", load.name));
+            }
+            result
+        };
         match started.and_then(run) {
             Ok(result) => {
                 let value = result.value;

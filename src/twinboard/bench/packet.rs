@@ -18,7 +18,7 @@ const DIGITS: usize = 7;
 const NEVER_EXPIRES: u32 = u32::MAX;
 
 #[derive(Debug, Clone, Copy)]
-pub struct ConnectOptions<'a> {
+pub(crate) struct ConnectOptions<'a> {
     pub protocol: Protocol,
     pub client_id: &'a str,
     pub keep_alive_s: u16,
@@ -60,6 +60,18 @@ pub(crate) fn subscribe(out: &mut Vec<u8>, protocol: Protocol, filters: &[&str],
 /// The topic of message `number`, if the messages have numbered topics.
 pub(crate) fn numbered_topic(topic: &str, number: u64) -> String {
     format!("{topic}{number:0DIGITS$}")
+}
+
+/// Writes a retained PUBLISH with QoS 1 and no payload, which removes the topic's retained message.
+/// [MQTT-3.3.1-10]
+pub(crate) fn remove_retained(out: &mut Vec<u8>, protocol: Protocol, topic: &str, id: u16) {
+    let mut body = Vec::new();
+    push_text(&mut body, topic);
+    body.extend_from_slice(&id.to_be_bytes());
+    if protocol == Protocol::V5 {
+        body.push(0);
+    }
+    push_packet(out, 0x33, &body);
 }
 
 pub(crate) fn disconnect(out: &mut Vec<u8>) {

@@ -4,7 +4,9 @@
 //! free ports. Some targets measure what a feature of Twinboard costs, such as a standby or a
 //! cable.
 
+use std::cell::Cell;
 use std::fmt;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
@@ -60,6 +62,11 @@ pub struct RunningTarget {
     pub processes: Vec<Process>,
     /// Whether sessions are persistent. A durable broker stores nothing for clean sessions.
     pub persistent_sessions: bool,
+    /// The beginning of all topics, and that of all client ids.
+    pub topic_prefix: String,
+    pub client_prefix: String,
+    /// How many of the numbered topics may have got a retained message.
+    pub retained_topics: Cell<u64>,
     /// Last, so that it is removed after the processes have ended.
     pub folder: Option<TempDir>,
 }
@@ -73,7 +80,21 @@ impl RunningTarget {
             subscribe_at: nodes,
             processes,
             persistent_sessions: false,
+            topic_prefix: "load/".to_owned(),
+            client_prefix: String::new(),
+            retained_topics: Cell::new(0),
             folder,
+        }
+    }
+
+    /// A broker of the user. With a random part in topics and client ids, a load cannot replace the
+    /// retained message or the session of anybody else.
+    fn of_user(nodes: Vec<SocketAddr>) -> Self {
+        let random = RandomState::new().hash_one(()) >> 32;
+        Self {
+            topic_prefix: format!("load/{random:08x}/"),
+            client_prefix: format!("tb{random:08x}"),
+            ..Self::new(nodes, Vec::new(), None)
         }
     }
 
@@ -126,7 +147,7 @@ impl Target {
     ) -> Result<RunningTarget, LoadError> {
         if let Self::Address(addresses) = self {
             let nodes = addresses.split(',').map(resolve).collect::<Result<_, _>>()?;
-            return Ok(RunningTarget::new(nodes, Vec::new(), None));
+            return Ok(RunningTarget::of_user(nodes));
         }
         let folder = folder(options)?;
         if *self == Self::Cluster {
@@ -165,11 +186,9 @@ impl Target {
         }
         let persistent_sessions = matches!(self, Self::Durable | Self::Standby);
         Ok(RunningTarget {
-            publish_to: vec![publish_to],
             subscribe_at: vec![subscribe_at],
-            processes,
             persistent_sessions,
-            folder: Some(folder),
+            ..RunningTarget::new(vec![publish_to], processes, Some(folder))
         })
     }
 

@@ -40,7 +40,7 @@ const PARALLEL_TRIALS: usize = 4;
 #[derive(Debug, Args)]
 pub(crate) struct Matrix {
     /// The brokers to compare, one column each
-    #[arg(long = "engine", alias = "engines", value_name = "ENGINE", num_args = 1.., value_delimiter = ',', default_value = "native,rumqttd,mosquitto,nats")]
+    #[arg(long = "engine", alias = "engines", value_name = "ENGINE", num_args = 1.., value_delimiter = ',', value_parser = own_engine, default_value = "native,rumqttd,mosquitto,nats")]
     engines: Vec<Engine>,
     /// Run only trials whose name contains this text
     #[arg(long, value_name = "WORDS")]
@@ -55,6 +55,16 @@ enum Format {
     Text,
     Json,
     Markdown,
+}
+
+/// An engine that Twinboard starts itself.
+fn own_engine(text: &str) -> Result<Engine, String> {
+    match text.parse::<Engine>()? {
+        Engine::Remote(_) => Err("the trials kill their brokers, and would leave retained messages and sessions at yours; \
+             choose native, rumqttd, mosquitto or nats"
+            .to_owned()),
+        engine => Ok(engine),
+    }
 }
 
 /// Runs the trials. The exit status is 0 even when an engine fails a trial: the table shows that.

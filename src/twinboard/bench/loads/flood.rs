@@ -13,12 +13,16 @@ use crate::bench::results::{LoadResult, Measurement, to_f64};
 
 /// The QoS of the messages and of the subscription.
 const QOS: u8 = 1;
-const TOPIC: &str = "load/retained/";
+/// The retained messages have this topic, after the target's prefix and before their numbers.
+pub(crate) const TOPIC: &str = "retained/";
+/// The name of each client that publishes retained messages. So the one that removes them ends the
+/// connection of an earlier one, whose last messages could otherwise arrive after their removal.
+pub(crate) const PUBLISHER: &str = "publishes";
 
 pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
     let count = context.options.retained;
     let mut net = Net::new()?;
-    let publish_time = publish_retained(context, &mut net, TOPIC, 0..count)?;
+    let publish_time = publish_retained(context, &mut net, 0..count)?;
     let measurement = Measurement::begin(context);
     let received_set = receive_retained(context, &mut net, count)?;
     let (elapsed, cpu) = measurement.end(context);
@@ -27,16 +31,15 @@ pub(crate) fn run(context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
     Ok(result)
 }
 
-/// Publishes retained messages with these numbers below `topic`. Returns the time until the last
-/// PUBACK.
+/// Publishes retained messages with these numbers. Returns the time until the last PUBACK.
 pub(crate) fn publish_retained(
     context: &LoadContext<'_>,
     net: &mut Net,
-    topic: &str,
     numbers: std::ops::Range<u64>,
 ) -> Result<Duration, LoadError> {
-    let (connection, window) = context.publisher(net, "stores")?;
-    let options = context.publish_options(topic, QOS, 0);
+    let (connection, window) = context.publisher(net, PUBLISHER)?;
+    let topic = context.topic(TOPIC);
+    let options = context.publish_options(&topic, QOS, 0);
     let options = PublishOptions { retain: true, numbered: true, ..options };
     let mut publisher = Publisher::new(&options, window);
     publisher.sent = numbers.start;
@@ -45,6 +48,7 @@ pub(crate) fn publish_retained(
     while publisher.sent < numbers.end || !publisher.all_acknowledged() {
         context.check_stop()?;
         publisher.write_messages(net.out(connection), u64::MAX, 0, numbers.end);
+        context.target.retained_topics.set(publisher.sent);
         net.flush(connection)?;
         let packets = net.poll_packets(POLL_INTERVAL, |from, received, out| match received {
             Received::Packet(frame) if from == connection => publisher.handle_ack(&frame, out),
@@ -70,7 +74,7 @@ fn receive_retained(
     let mut received_set = ReceivedSet::new(usize::try_from(count).unwrap_or(usize::MAX));
     let protocol = context.options.protocol;
     let (subscriber, _) = context.connect(net, &context.target.subscribe_at, "takes")?;
-    subscribe(net.out(subscriber), protocol, &[&format!("{TOPIC}#")], QOS);
+    subscribe(net.out(subscriber), protocol, &[&context.topic(&format!("{TOPIC}#"))], QOS);
     net.flush(subscriber)?;
     let mut last_packet_at = Instant::now();
     while received_set.distinct < count {

@@ -8,7 +8,6 @@ use crate::bench::error::LoadError;
 use crate::bench::frame::PacketKind;
 use crate::bench::ledger::Counts;
 use crate::bench::net::{Net, Received};
-use crate::bench::packet;
 use crate::bench::results::{LoadResult, Measurement, to_f64};
 
 /// Connection attempts at a time. A listener's backlog is limited.
@@ -51,10 +50,7 @@ pub(crate) fn connect(
         context.check_stop()?;
         while started < numbers.end && started - connected < MAX_CONNECTING {
             let connection = net.dial(&context.target.publish_to)?;
-            packet::connect(
-                net.out(connection),
-                &context.connect_options(&format!("idle{started}")),
-            );
+            context.write_connect(net.out(connection), &format!("idle{started}"));
             net.flush(connection)?;
             started += 1;
         }

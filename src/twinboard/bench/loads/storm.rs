@@ -59,7 +59,7 @@ impl StormClients {
         let connect_started = Instant::now();
         let connection = net.dial(&context.target.publish_to)?;
         let name = format!("storm{}", self.started);
-        packet::connect(net.out(connection), &context.connect_options(&name));
+        context.write_connect(net.out(connection), &name);
         net.flush(connection)?;
         self.connect_started.resize(self.connect_started.len().max(connection + 1), None);
         self.connect_started[connection] = Some(connect_started);

@@ -16,7 +16,6 @@ use crate::bench::options::Protocol;
 use crate::bench::packet::{PROBE_PUBLISHER, Template};
 use crate::bench::results::{LoadResult, Measurement};
 
-const FILTER: &str = "load/#";
 /// If no message arrives for this time, those in flight are lost.
 const LOST_AFTER: Duration = Duration::from_secs(2 * crate::bench::context::SLOWDOWN);
 /// How often a probe is sent until one arrives.
@@ -102,7 +101,7 @@ impl<'a> StreamLoad<'a> {
         let mut net = Net::new()?;
         let mut roles = Vec::new();
         for number in 0..shape.subscribers {
-            context.subscribe(&mut net, &format!("sub{number}"), FILTER, shape.qos)?;
+            context.subscribe(&mut net, &format!("sub{number}"), &context.topic("#"), shape.qos)?;
             roles.push(Role::Subscriber(number.into()));
         }
         let mut publishers = Vec::new();
@@ -110,7 +109,7 @@ impl<'a> StreamLoad<'a> {
         for number in 0..shape.publishers {
             let (connection, window) = context.publisher(&mut net, &format!("pub{number}"))?;
             publisher_connections.push(connection);
-            let topic = format!("load/board{number}/value");
+            let topic = context.topic(&format!("board{number}/value"));
             publishers
                 .push(Publisher::new(&context.publish_options(&topic, shape.qos, number), window));
             roles.push(Role::Publisher(number.into()));
@@ -134,7 +133,8 @@ impl<'a> StreamLoad<'a> {
 
     /// Sends probes until one arrives, because a bridge may still be connecting.
     fn wait_until_open(&mut self) -> Result<(), LoadError> {
-        let probe = self.context.publish_options("load/probe", 0, PROBE_PUBLISHER);
+        let topic = self.context.topic("probe");
+        let probe = self.context.publish_options(&topic, 0, PROBE_PUBLISHER);
         let probe = Template::new(&probe);
         let started = Instant::now();
         let connection = self.publisher_connections[0];

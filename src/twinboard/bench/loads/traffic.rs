@@ -5,6 +5,7 @@
 use std::time::Instant;
 
 use super::clients::{self, Publisher, SubscriberEvent};
+use super::flood::PUBLISHER;
 use crate::bench::context::{LoadContext, POLL_INTERVAL, check_timeout};
 use crate::bench::error::LoadError;
 use crate::bench::ledger::Counts;
@@ -31,7 +32,7 @@ pub(crate) fn run(
     topics: u64,
     subscriber: Option<ConnectionId>,
 ) -> Result<LoadResult, LoadError> {
-    let (connection, window) = context.publisher(net, "publishes")?;
+    let (connection, window) = context.publisher(net, PUBLISHER)?;
     let mut publisher = Publisher::new(options, window);
     publisher.topic_count = Some(topics);
     let protocol = context.options.protocol;
