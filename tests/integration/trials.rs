@@ -37,7 +37,7 @@ fn each_mistake_is_named_in_its_trial() {
     let cases = [
         (
             "none",
-            "--skip restore",
+            "--skip restore --with payloads",
             "ok ok ok ok ok ok ok skip ok ok",
             "has the will `offline` on lamp/status",
         ),

@@ -60,18 +60,20 @@ pub(crate) struct Test {
     /// Start the program again when it ends, as systemd or Docker would
     #[arg(long, conflicts_with = "listen")]
     restart: bool,
-    /// Test the device that connects to this address of this machine, instead of a program. It gets bad payloads only if
-    /// `--only` names that trial
+    /// Test the device that connects to this address of this machine, instead of a program
     #[arg(long, value_name = "HOST:PORT", value_parser = open::socket_address)]
     listen: Option<SocketAddr>,
     /// Play only these trials
     #[arg(long, value_name = "TRIAL", value_parser = trial_parser(), value_delimiter = ',')]
     only: Vec<Trial>,
+    /// Also play the trial `payloads`, which publishes unexpected messages that the program will act on
+    #[arg(long, value_name = "TRIAL", value_parser = PossibleValuesParser::new([Trial::Payloads.name()]).map(|_| Trial::Payloads))]
+    with: Option<Trial>,
     /// Leave these trials out
     #[arg(long, value_name = "TRIAL", value_parser = trial_parser(), value_delimiter = ',', hide_possible_values = true)]
     skip: Vec<Trial>,
-    /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure, and its topic
-    /// gets the bad payloads. The trial `pubrel` sends it with QoS 2
+    /// A command that the program answers, such as lamp/set=ON. It is sent again after each failure. The trial
+    /// `pubrel` sends it with QoS 2, and the trial `payloads` uses its topic
     #[arg(long, value_name = "TOPIC=PAYLOAD", value_parser = message)]
     send: Option<Message>,
     /// Wait at least this long for a program that retries, wakes up or publishes rarely
@@ -86,13 +88,13 @@ Twinboard starts a broker and your program, learns what the program does, and th
 trials. The program finds the broker by the environment variables MQTT_HOST and MQTT_PORT, or at
 localhost:1883. Any login is accepted. The exit status is 1 if a trial has failed, and 3 if none was decided.
 
-The trial `payloads` publishes unexpected messages on the topics to which your program subscribes, and the
-program will act on them. The test names these topics before its first trial. If a message there can do
-harm, such as shutting down the computer, use `--skip payloads`.
+Your program gets only the messages that you ask for. With `--with payloads` or `--only payloads`, it gets
+unexpected messages on the topics to which it subscribes, and will act on them. The test names these topics
+before its first trial.
 
 Examples:
   twinboard test -- python3 lamp.py
-  twinboard test --send lamp/set=ON -- python3 lamp.py
+  twinboard test --send lamp/set=ON --with payloads -- python3 lamp.py
   twinboard test --restart --skip silence -- node index.js
   twinboard test --listen 0.0.0.0:1883";
 
@@ -214,8 +216,9 @@ impl Test {
     fn plan(&self) -> anyhow::Result<Plan> {
         let is_chosen = |trial: &Trial| match trial {
             _ if self.skip.contains(trial) => false,
+            _ if self.with == Some(*trial) => true,
             _ if !self.only.is_empty() => self.only.contains(trial),
-            Trial::Payloads => self.listen.is_none(),
+            Trial::Payloads => false,
             Trial::Restore => self.send.is_some(),
             _ => true,
         };
@@ -305,16 +308,41 @@ impl Test {
 mod tests {
     use clap::{Args, Command, FromArgMatches};
 
-    use super::Test;
+    use super::{Plan, Test, Trial};
+
+    fn plan(options: &str) -> Plan {
+        let words = ["test"].into_iter().chain(options.split(' '));
+        let matches = Test::augment_args(Command::new("test")).get_matches_from(words);
+        Test::from_arg_matches(&matches).expect("valid flags").plan().expect("a plan")
+    }
+
+    #[test]
+    fn payloads_are_sent_only_when_asked_for() {
+        for (options, are_sent) in [
+            ("-- lamp", false),
+            ("--send lamp/set=ON -- lamp", false),
+            ("--skip kill -- lamp", false),
+            ("--skip payloads -- lamp", false),
+            ("--with payloads --skip payloads -- lamp", false),
+            ("--listen 127.0.0.1:1883", false),
+            ("--with payloads -- lamp", true),
+            ("--only payloads -- lamp", true),
+            ("--only reset --with payloads -- lamp", true),
+            ("--with payloads --listen 127.0.0.1:1883", true),
+        ] {
+            assert_eq!(plan(options).trials.contains(&Trial::Payloads), are_sent, "{options}");
+        }
+    }
 
     #[test]
     fn a_test_without_payloads_or_pubrel_is_still_a_full_one() {
         for (skipped, is_thorough) in [("pubrel", true), ("pubrel,payloads", true), ("kill", false)]
         {
-            let words = ["test", "--skip", skipped, "--", "lamp"];
-            let matches = Test::augment_args(Command::new("test")).get_matches_from(words);
-            let plan = Test::from_arg_matches(&matches).expect("valid flags").plan();
-            assert_eq!(plan.expect("a plan").is_thorough, is_thorough, "{skipped}");
+            assert_eq!(
+                plan(&format!("--skip {skipped} -- lamp")).is_thorough,
+                is_thorough,
+                "{skipped}"
+            );
         }
     }
 }

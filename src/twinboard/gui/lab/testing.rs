@@ -56,11 +56,23 @@ impl Testing {
             }
         } else {
             let hint = "Cut its cable, restart its broker, and see whether it recovers. \
-                        A program also gets unexpected messages. That takes a few minutes.";
+                        That takes a few minutes.";
             let test = Button::new("Test").icon(Icon::FlaskConical);
             let test = test.of(&format!("the client {}", part.name())).hint(hint);
+            let mut trials = Vec::new();
             if test.enabled(!is_playing).clicked(ui) {
-                let trials = harmless_trials(&subject);
+                trials.extend(Trial::ALL.into_iter().filter(|trial| is_harmless(*trial)));
+            }
+            if subject.program().is_some() {
+                let hint = "Publish unexpected messages on the topics to which it subscribes. \
+                            It will act on them, and so will other subscribers of these topics.";
+                let payloads = Button::quiet("Test bad payloads").icon(Icon::FlaskConical);
+                let payloads = payloads.of(&format!("on {}", part.name())).hint(hint);
+                if payloads.enabled(!is_playing).clicked(ui) {
+                    trials.push(Trial::Payloads);
+                }
+            }
+            if !trials.is_empty() {
                 self.0 = Some(Tester::new(Plan { is_in_lab: true, ..Plan::new(subject, trials) }));
             }
         }
@@ -70,14 +82,9 @@ impl Testing {
     }
 }
 
-/// The trials that may be played in the lab: the board keeps its data, and a real device gets no bad payloads.
-fn harmless_trials(subject: &Subject) -> Vec<Trial> {
-    let is_harmless = |trial: &Trial| match trial {
-        Trial::EmptyDisk | Trial::Restore | Trial::Pubrel => false,
-        Trial::Payloads => subject.program().is_some(),
-        _ => true,
-    };
-    Trial::ALL.into_iter().filter(is_harmless).collect()
+/// Whether a trial leaves the board its data, and publishes nothing.
+fn is_harmless(trial: Trial) -> bool {
+    !matches!(trial, Trial::EmptyDisk | Trial::Restore | Trial::Pubrel | Trial::Payloads)
 }
 
 /// The selected part as the subject of a test. `None` in simulated time, if the part is not one of

@@ -244,6 +244,7 @@ fn the_button_test_cuts_a_client_off_and_stopping_it_mends_the_cable() {
     let ann = connect(lab.address([127, 0, 0, 1]), *b"ann").expect("a connection");
     lab.wait_for_clients(1);
     lab.app.select("ann");
+    assert!(!lab.app.shows_part("Test bad payloads"));
     lab.app.click("Test the client ann");
     let is_cut = |lab: &LiveLab| {
         lab.snapshot
@@ -296,6 +297,9 @@ fn a_replacement_inherits_no_session_and_its_unread_click_is_named() {
     };
     lab.world().requests.send(click.into()).expect("it runs");
     lab.wait_until(|lab| lab.app.shows_part("has not read the click from its standard input"));
+    lab.app.select("Card 1 monitor");
+    lab.app.click("Test bad payloads *");
+    lab.wait_until(|lab| lab.app.shows("Stop the test"));
 }
 
 /// A client with the id of the card 2 monitor that subscribes to `sensors/card1` with QoS 0.

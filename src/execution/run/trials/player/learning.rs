@@ -226,6 +226,10 @@ impl Player {
             let hint = if plan.command.is_some() { "" } else { plan.option_hint(" (`--send`)") };
             unchecked.push(format!("whether it acts on messages{hint}"));
         }
+        if !plan.trials.contains(&Trial::Payloads) && self.is_played(Trial::Payloads) {
+            let hint = plan.option_hint(" (`--with payloads`)");
+            unchecked.push(format!("unexpected payloads{hint}"));
+        }
         if keeps_running && log.subscribes == 0 {
             unchecked.push("receiving, because it never subscribed".to_owned());
         }

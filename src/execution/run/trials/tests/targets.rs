@@ -10,6 +10,18 @@ use crate::run::trials::targets::{folded, has_only_new_id};
 use crate::run::trials::{Grade, Next, Plan, Step, Trial};
 
 #[test]
+fn the_other_trials_publish_nothing_without_a_command_and_name_the_gap() {
+    let trials = Trial::ALL.into_iter().filter(|trial| *trial != Trial::Payloads).collect();
+    let without_payloads = Plan { trials, command: None, ..plan() };
+    let (results, _) = play_watched(without_payloads, paho(Habit::Wildcard), |next, _, _| {
+        assert!(!matches!(next, Next::Send(Step::Publish(_))));
+    });
+    assert!(results.unchecked.iter().any(|what| what.contains("`--with payloads`")));
+    let results = play(only(Trial::Payloads), paho(Habit::Wildcard));
+    assert!(!results.unchecked.iter().any(|what| what.contains("`--with payloads`")));
+}
+
+#[test]
 fn each_topic_is_announced_before_the_first_trial_and_with_time_to_stop() {
     for plan in [plan(), only(Trial::Payloads)] {
         let mut announcement = None;
