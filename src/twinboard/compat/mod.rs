@@ -4,5 +4,7 @@
 pub(crate) mod data_folders;
 #[cfg(feature = "live")]
 pub(crate) mod log_filter;
+#[cfg(feature = "live")]
+pub(crate) mod site_pages;
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) mod windows;

@@ -4,26 +4,35 @@
 //! index.html, twinboard.js, twinboard.gzip    the page
 //! NAME/index.html                             leads to the page with that lesson
 //! NAME/handout/index.html, LANGUAGE.html      its handout, and the translations
+//! .twinboard-pages                            the list by which the next writing knows its own pages
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::io::ErrorKind;
+use std::path::{Component, Path, PathBuf};
 
 use anyhow::{Context, bail};
+use sha2::{Digest, Sha256};
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::report::html::escape;
-use twinboard_messaging::text::visible;
+use twinboard_messaging::text::{hex, visible, with_slashes};
 
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
+use crate::cli::process::output::errln;
+use crate::compat;
 
 /// The compressed WebAssembly program, which the page unpacks itself, because a plain server
 /// compresses nothing. Some servers would unpack a file that ends with `.gz`.
 pub(super) const PACKED: &str = "twinboard.gzip";
 
+const PAGE_LIST: &str = ".twinboard-pages";
+
 type Files = BTreeMap<PathBuf, Vec<u8>>;
+/// The path and the digest of each file that Twinboard has written.
+type PageList = BTreeSet<(String, String)>;
 
 /// Writes a site to `output`: the built web version from the folder `page`, the built-in lessons,
 /// and the user's folders. Returns how many bytes a visitor loads.
@@ -40,8 +49,69 @@ pub(super) fn write(page: &Path, user_folders: &[Folder], output: &Path) -> anyh
         add_pages(&mut files, &folder)
             .with_context(|| format!("`{}` cannot be published", visible(&folder.name)))?;
     }
-    write_files(files, output)?;
+    let old = read_page_list(output)?;
+    let new = page_list(&files);
+    // These two come first, so that a half-written site is recognized, with all its pages.
+    write_file(&output.join(PACKED), &files[Path::new(PACKED)])?;
+    write_file(&output.join(PAGE_LIST), &serde_json::to_vec(&(&old | &new))?)?;
+    for (name, bytes) in files.iter().filter(|(name, _)| *name != Path::new(PACKED)) {
+        write_file(&output.join(name), bytes)?;
+    }
+    remove_old_pages(output, &old, &files)?;
+    write_file(&output.join(PAGE_LIST), &serde_json::to_vec(&new)?)?;
     Ok(size)
+}
+
+fn page_list(files: &Files) -> PageList {
+    files.iter().map(|(name, bytes)| (with_slashes(name), digest(bytes))).collect()
+}
+
+fn digest(bytes: &[u8]) -> String {
+    hex(&Sha256::digest(bytes))
+}
+
+fn read_page_list(output: &Path) -> anyhow::Result<PageList> {
+    let file = output.join(PAGE_LIST);
+    let list = match fs::read(&file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Ok(page_list(&compat::site_pages::find(output)));
+        }
+        read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
+    };
+    list.with_context(|| format!("cannot read {}; remove that file", visible(file.display())))
+}
+
+/// Removes the `old` pages that are not among the `new` files, and the folders that become empty.
+fn remove_old_pages(output: &Path, old: &PageList, new: &Files) -> anyhow::Result<()> {
+    let names: BTreeSet<_> = old.iter().map(|(name, _)| name).collect();
+    for name in names {
+        let path = Path::new(name);
+        let file = output.join(path);
+        let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
+        if new.contains_key(path) || !is_inside || !file.is_file() {
+            continue;
+        }
+        let failed = || format!("cannot remove {}", visible(file.display()));
+        let bytes = fs::read(&file).with_context(failed)?;
+        // On a file system that ignores case, a new page may have taken its place.
+        let is_new_page = |(other, page): (&PathBuf, &Vec<u8>)| {
+            *page == bytes && same_file::is_same_file(output.join(other), &file).unwrap_or(false)
+        };
+        if new.iter().any(is_new_page) {
+            continue;
+        }
+        if !old.contains(&(name.clone(), digest(&bytes))) {
+            errln!("{} stays, because it was changed", visible(file.display()));
+            continue;
+        }
+        fs::remove_file(&file).with_context(failed)?;
+        for folder in file.ancestors().skip(1).take(path.components().count() - 1) {
+            if !folder.is_symlink() && fs::read_dir(folder).with_context(failed)?.next().is_none() {
+                fs::remove_dir(folder).with_context(failed)?;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Fails unless `output` is new, empty or an earlier site, so that no other files are overwritten.
@@ -71,16 +141,10 @@ fn page_files(page: &Path, names: &[&str]) -> anyhow::Result<Files> {
     ]))
 }
 
-fn write_files(mut files: Files, output: &Path) -> anyhow::Result<()> {
-    // This file comes first, so that a half-written site is recognized.
-    let first = files.remove_entry(Path::new(PACKED));
-    for (name, bytes) in first.into_iter().chain(files) {
-        let file = output.join(name);
-        let written =
-            file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(&file, bytes));
-        written.with_context(|| format!("cannot write {}", visible(file.display())))?;
-    }
-    Ok(())
+fn write_file(file: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    let written =
+        file.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(file, bytes));
+    written.with_context(|| format!("cannot write {}", visible(file.display())))
 }
 
 /// Adds the page that redirects to a scenario or lesson, and the handouts of a lesson.
@@ -150,6 +214,38 @@ mod tests {
         write(page.path(), &[], &root.path().join("missing/.."))
             .expect_err("it is the same folder");
         assert_eq!(fs::read_dir(root.path()).expect("a folder").count(), 1);
+    }
+
+    #[test]
+    fn only_own_pages_that_are_no_longer_named_are_removed() {
+        for has_list in [true, false] {
+            let [page, site] = [(); 2].map(|()| tempfile::tempdir().expect("a folder"));
+            for (name, _) in FILES {
+                fs::write(page.path().join(name), name).expect("a file");
+            }
+            let lessons = ["exam", "quiz", "kept"].map(|name| {
+                let mut lesson = Folder::builtin_lesson("first-message").expect("a lesson");
+                name.clone_into(&mut lesson.name);
+                lesson
+            });
+            write(page.path(), &lessons, site.path()).expect("a site");
+            let at = |name: &str| site.path().join(name);
+            if !has_list {
+                fs::remove_file(at(PAGE_LIST)).expect("a site of an earlier release");
+            }
+            let own = ["about/index.html", "quiz/handout/notes.html", "quiz/handout/de.html"];
+            for name in own {
+                write_file(&at(name), b"The teacher has written this.").expect("a file");
+            }
+            write(page.path(), &lessons[2..], site.path()).expect("a site");
+            for name in ["exam", "quiz/index.html", "quiz/handout/index.html"] {
+                assert!(!at(name).exists(), "{name}, {has_list}");
+            }
+            for name in own.into_iter().chain(["kept/handout/de.html", "qos/index.html"]) {
+                assert!(at(name).is_file(), "{name}, {has_list}");
+            }
+            assert!(!fs::read_to_string(at(PAGE_LIST)).expect("a list").contains("exam/"));
+        }
     }
 
     #[test]
