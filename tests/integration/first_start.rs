@@ -52,17 +52,15 @@ fn the_help_names_the_built_in_systems_and_the_manual() {
 }
 
 #[test]
-fn run_warns_that_it_uses_the_data_of_the_windows_and_leaves_a_note_for_them() {
+fn a_run_with_the_option_data_leaves_a_note_for_the_windows() {
     let home = tempfile::tempdir().expect("a folder");
-    let data = home.path().join(".local/share/twinboard/dual-board");
-    std::fs::create_dir_all(&data).expect("a folder");
-    std::fs::write(data.join("windows.ron"), "{}").expect("a file");
+    let data = home.path().join("dual-board");
     let output = twinboard(home.path())
-        .args(["run", "dual-board", "--ports=auto"])
+        .args(["run", "dual-board", "--ports=auto", "--data"])
+        .arg(home.path())
         .output()
         .expect("it starts");
-    let log = String::from_utf8_lossy(&output.stderr);
-    assert!(log.contains("This run changes the data that the windows use"), "{log}");
+    assert!(output.status.success(), "{output:?}");
     let note = std::fs::read_to_string(data.join("last-use.json")).expect("a note");
     let note: serde_json::Value = serde_json::from_str(&note).expect("JSON");
     assert_eq!(note["scripted"], serde_json::json!([["board1", "native"], ["board2", "native"]]));

@@ -38,6 +38,7 @@ mod manual;
 mod matrix;
 mod mosquitto_conf;
 mod mosquitto_partner;
+mod own_files;
 mod own_programs;
 mod power;
 mod redundant_tree;

@@ -76,7 +76,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
     let program = find()?;
     let state = std::path::absolute(options.state)
         .map_err(io_error("cannot find the absolute path of the state folder"))?;
-    std::fs::create_dir_all(&state)
+    twinboard_messaging::os::private::create_folder(&state)
         .map_err(io_error(format!("cannot make the folder {}", state.display())))?;
     let ports = free_ports(options.listeners)?;
     let replacements =

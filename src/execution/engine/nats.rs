@@ -120,7 +120,7 @@ pub(crate) async fn start_with_monitor(
     }
     let state = std::path::absolute(options.state)
         .map_err(io_error("cannot find the absolute path of the state folder"))?;
-    std::fs::create_dir_all(&state)
+    twinboard_messaging::os::private::create_folder(&state)
         .map_err(io_error(format!("cannot make the folder {}", state.display())))?;
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, free_ports(1)?[0]));
     let conf = state.join("nats.conf");

@@ -4,7 +4,9 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
-/// Writes a new file, and returns its name. If the name is taken, a number is added to `stem`.
+use twinboard_messaging::os::private;
+
+/// Writes a new private file, and returns its name. If the name is taken, a number is added to `stem`.
 pub fn write(folder: &Path, stem: &str, extension: &str, bytes: &[u8]) -> io::Result<String> {
     let mut number = 1;
     loop {
@@ -13,7 +15,7 @@ pub fn write(folder: &Path, stem: &str, extension: &str, bytes: &[u8]) -> io::Re
         } else {
             format!("{stem}-{number}.{extension}")
         };
-        match File::create_new(folder.join(&name)) {
+        match private::open(File::options().write(true).create_new(true), &folder.join(&name)) {
             Ok(mut file) => return file.write_all(bytes).map(|()| name),
             Err(why) if why.kind() == ErrorKind::AlreadyExists => number += 1,
             Err(why) => return Err(why),

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
 use thiserror::Error;
+use twinboard_messaging::os::private;
 use twinboard_messaging::text::visible;
 
 use super::format::Format;
@@ -89,7 +90,7 @@ impl Recorder {
         blocking: bool,
     ) -> Result<Self, RecordError> {
         let failed = |why| RecordError::Create { path: path.to_owned(), why };
-        let mut file = BufWriter::new(File::create(path).map_err(failed)?);
+        let mut file = BufWriter::new(private::create(path).map_err(failed)?);
         format.begin(&mut file).and_then(|()| file.flush()).map_err(failed)?;
         let (sender, entries) = bounded(WAITING);
         let waiting_bytes: Arc<AtomicUsize> = Arc::default();

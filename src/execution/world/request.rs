@@ -53,6 +53,18 @@ pub enum LiveRequest {
     /// Changes the system and its state while all nodes are stopped, so that no files run on the
     /// state of others.
     ChangeWithState(Arc<System>, StateSwap),
+    /// Before a change adds these boards: archives the states of removed boards with their names.
+    /// `change` is a number that no other change has.
+    ArchiveNamesakes {
+        change: u64,
+        boards: Vec<HostName>,
+    },
+    /// After that change is undone, and before it is done again: exchanges the states of these
+    /// boards with the archived ones.
+    SwapWithNamesakes {
+        change: u64,
+        boards: Vec<HostName>,
+    },
     Trial(TrialRequest),
 }
 

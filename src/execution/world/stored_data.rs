@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use twinboard_configuration::system::HostName;
 use twinboard_configuration::system::sensor_keys::RenamedSensor;
 
 /// Why the states after a start may not be those that the user has left.
@@ -14,11 +15,13 @@ pub enum StartNote {
         before: BTreeSet<String>,
         now: BTreeSet<String>,
     },
-    /// `twinboard run` has used the data since the windows did.
+    /// `twinboard run --data` has used the data since the windows did.
     ScriptRan,
     /// Another program has changed the system's files since they made the data.
     FilesChanged,
     Renamed(RenamedSensor),
+    /// Another program has added this board, and the state of a removed one with its name is archived.
+    NamesakeArchived(HostName),
     /// The system began without data, and a folder with the same boards has vanished.
     MayHaveMoved(Unassigned),
 }

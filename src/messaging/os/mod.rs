@@ -7,3 +7,4 @@ pub(crate) mod freeze;
 pub mod fsync;
 #[cfg(feature = "live")]
 pub mod ports;
+pub mod private;

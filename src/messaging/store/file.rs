@@ -11,10 +11,12 @@ use rusqlite::{Connection, OpenFlags};
 
 use super::error::StoreError;
 use super::schema;
-use crate::os::fsync;
+use crate::os::{fsync, private};
 
 /// The suffixes of SQLite's files with changes that are not in the database yet.
 const LOG_SUFFIXES: [&str; 2] = ["-wal", "-journal"];
+/// A copy of a store has this suffix, followed by the number of starts.
+pub(super) const ASIDE: &str = ".aside";
 
 /// `path` with `suffix` appended to the file name.
 pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
@@ -38,11 +40,28 @@ pub(super) fn make_folders(folder: &Path) -> io::Result<()> {
     }
     let parent = folder.parent().unwrap_or(Path::new(""));
     make_folders(parent)?;
-    match fs::create_dir(folder) {
-        Ok(()) => sync_folder(parent),
-        // Another broker of the same scenario may have created it meanwhile.
-        Err(_) if folder.is_dir() => Ok(()),
-        Err(error) => Err(error),
+    private::create_folder(folder)?;
+    sync_folder(parent)
+}
+
+/// Makes an existing store private, with all files that belong to it. SQLite gives the files that it
+/// creates later the mode of the store.
+pub(super) fn make_private(path: &Path) {
+    for suffix in ["", "-wal", "-shm", "-journal", ".nodes", ".reserve"] {
+        private::restrict(&with_suffix(path, suffix));
+    }
+    let aside = with_suffix(Path::new(path.file_name().unwrap_or_default()), ASIDE);
+    let folder = Path::new(".").join(path.parent().unwrap_or(Path::new("")));
+    match fs::read_dir(&folder) {
+        Ok(entries) => {
+            for entry in entries.flatten() {
+                let name = entry.file_name();
+                if name.as_encoded_bytes().starts_with(aside.as_os_str().as_encoded_bytes()) {
+                    private::restrict(&entry.path());
+                }
+            }
+        }
+        Err(error) => tracing::warn!("{} cannot be listed: {error}", folder.display()),
     }
 }
 
@@ -80,9 +99,8 @@ fn build(new: &Path) -> Result<(), StoreError> {
     if new.exists() {
         fs::remove_file(new).map_err(|error| StoreError::io(new, &error))?;
     }
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
-        | OpenFlags::SQLITE_OPEN_CREATE
-        | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+    private::create(new).map_err(|error| StoreError::io(new, &error))?;
+    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let sqlite = |error: rusqlite::Error| StoreError::sqlite(new, &error);
     let mut db = Connection::open_with_flags(new, flags).map_err(sqlite)?;
     schema::create(&mut db).map_err(sqlite)?;

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::error::{Holder, StoreError};
+use crate::os::private;
 
 /// The newest time that the broker of a store has seen, saved as the lock file's modification time:
 /// the system's clock may be set back while the broker is off.
@@ -54,7 +55,7 @@ impl Lock {
         let mut options = OpenOptions::new();
         // Not truncated: another process may hold the lock, and the file has its process id.
         options.read(true).write(true).create(true).truncate(false);
-        let mut file = options.open(&lock_path).map_err(unusable)?;
+        let mut file = private::open(&mut options, &lock_path).map_err(unusable)?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {

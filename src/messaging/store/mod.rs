@@ -54,6 +54,7 @@ pub use lock::NewestTime;
 pub use writer::{UnsavedCommits, Writer, WriterEvent};
 
 use crate::broker::{Record, StoredState};
+use crate::os::{fsync, private};
 use file::SideFiles;
 use lock::Lock;
 use log::Log;
@@ -117,6 +118,7 @@ impl Store {
         if fs::exists(&path).map_err(io)? {
             file::check_header(&path)?;
             file::check_wal(&path)?;
+            file::make_private(&path);
         } else {
             file::create(&path)?;
         }
@@ -258,7 +260,7 @@ impl Store {
     fn copy_aside(&mut self) -> Result<(), TableError> {
         self.flush_log()?;
         let starts: u32 = self.db.query_row("SELECT boot FROM broker", (), |row| row.get(0))?;
-        let copy = file::with_suffix(&self.path, &format!(".aside{starts}"));
+        let copy = file::with_suffix(&self.path, &format!("{}{starts}", file::ASIDE));
         if copy.exists() {
             return Ok(());
         }
@@ -266,9 +268,11 @@ impl Store {
         let unfinished = file::with_suffix(&copy, ".new");
         file::discard(&unfinished);
         let write_copy = || -> Result<(), TableError> {
+            // SQLite accepts an empty file, which keeps its mode.
+            private::create(&unfinished)?;
             self.db.execute("VACUUM INTO ?1", [unfinished.to_string_lossy()])?;
             // Windows flushes only files that are open for writing.
-            crate::os::fsync::sync_all(&File::options().write(true).open(&unfinished)?)?;
+            fsync::sync_all(&File::options().write(true).open(&unfinished)?)?;
             Ok(fs::rename(&unfinished, &copy)?)
         };
         write_copy().inspect_err(|_| file::discard(&unfinished))

@@ -59,7 +59,7 @@ impl Reserve {
             if free + reserved < self.bytes + self.bytes / 4 {
                 return Ok(false);
             }
-            let mut file = File::create(&self.file)?;
+            let mut file = crate::os::private::create(&self.file)?;
             let zeros = vec![0; 1 << 16];
             let mut left = self.bytes;
             while left > 0 {

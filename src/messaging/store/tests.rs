@@ -271,6 +271,40 @@ fn the_file_shrinks_after_many_messages_were_deleted() {
 }
 
 #[test]
+#[cfg(unix)]
+fn only_the_owner_can_read_a_new_store_and_one_of_an_earlier_release() {
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let (_folder, path) = new_path();
+    let readable = || {
+        let mode =
+            |name: &String| path.with_file_name(name).metadata().expect("a file").permissions();
+        let mut names = files(&path);
+        names.retain(|name| mode(name).mode() & 0o077 != 0);
+        names
+    };
+    let (mut store, _) = Store::open_with_reserve(&path).expect("a store");
+    store.commit(&[Record::Clear { keep_copy: true }]).expect("a commit");
+    store.commit(&sample()).expect("a commit");
+    for name in ["broker.db-wal", "broker.db.aside1"] {
+        assert!(files(&path).iter().any(|file| file == name), "{name}");
+    }
+    assert_eq!(readable(), [""; 0]);
+    store.abandon();
+
+    for name in ["broker.db.nodes", "broker.db.notes"] {
+        fs::write(path.with_file_name(name), "").expect("a file");
+    }
+    for name in files(&path) {
+        fs::set_permissions(path.with_file_name(name), Permissions::from_mode(0o644))
+            .expect("a mode");
+    }
+    let _opened = open(&path);
+    assert_eq!(readable(), ["broker.db.notes"]);
+}
+
+#[test]
 fn a_standby_replaces_its_state_and_keeps_a_copy_of_the_old_one() {
     let (_folder, path) = new_path();
     let (mut store, _) = open(&path);

@@ -15,6 +15,7 @@ use serde::Serialize;
 use twinboard_execution::report;
 use twinboard_messaging::text::visible;
 
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, errln, outln};
 use super::process::signals;
 use super::process::terminal::{self, progress_bar};
@@ -85,6 +86,19 @@ enum Format {
     Table,
     Json,
     Markdown,
+}
+
+impl BenchArgs {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        let (results, chart) = match &self.command {
+            Some(BenchCommand::Growth(growth)) => (&growth.output, growth.svg.as_deref()),
+            Some(BenchCommand::Sim(_)) | None => (&self.output, None),
+        };
+        CommandFiles {
+            inputs: Inputs::None,
+            outputs: vec![("--output", results.out.as_deref()), ("--svg", chart)],
+        }
+    }
 }
 
 /// Runs the bench. The exit status is 1 when this program's broker broke a promise, or when a

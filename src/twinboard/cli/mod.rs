@@ -15,6 +15,7 @@ mod lesson;
 mod matrix;
 mod new;
 mod open;
+mod overwriting;
 mod process;
 pub(crate) mod recent;
 mod replay;
@@ -48,6 +49,7 @@ use twinboard_execution::engine::{die_with_parent, rumqttd};
 use twinboard_messaging::net;
 use twinboard_messaging::text::visible;
 
+use self::overwriting::CommandFiles;
 use self::process::output::{self, errln};
 use crate::compat::log_filter;
 use crate::gui;
@@ -276,8 +278,25 @@ fn has_no_arguments() -> bool {
     std::env::args_os().len() == 1
 }
 
+/// The files that the chosen command reads and overwrites.
+fn files_of(cli: &Cli) -> CommandFiles<'_> {
+    match &cli.command {
+        None => cli.windows.files(),
+        Some(Command::Test(test)) => test.files(),
+        Some(Command::Run(run)) => run.files(),
+        Some(Command::Sim(sim)) => sim.files(),
+        Some(Command::Replay(replay)) => replay.files(),
+        Some(Command::Watch(watch)) => watch.files(),
+        Some(Command::Trace(trace)) => trace.files(),
+        Some(Command::Bench(bench)) => bench.files(),
+        // The others have no option that names a file to write.
+        Some(_) => CommandFiles::default(),
+    }
+}
+
 /// Runs the chosen command. `offset` is that of local time.
 fn dispatch(cli: Cli, offset: UtcOffset) -> anyhow::Result<ExitCode> {
+    files_of(&cli).check()?;
     match cli.command {
         None if has_no_arguments() => windows_or_demo(&cli.windows, offset),
         None => windows::windows(&cli.windows, offset),

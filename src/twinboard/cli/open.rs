@@ -25,12 +25,12 @@ use twinboard_configuration::system;
 use twinboard_execution::report;
 use twinboard_execution::report::findings;
 use twinboard_execution::world::live::data::{Data, FolderLock};
-use twinboard_execution::world::stored_data::Unassigned;
+use twinboard_execution::world::stored_data::{StartNote, Unassigned};
 use twinboard_messaging::text::visible;
 
-use super::data::owner::Owner;
+use super::data::owner::{Owner, Record};
 use super::data::saved_files::SavedFiles;
-use super::data::{DataRoot, KILLED_PROCESS_TIMEOUT, drafts};
+use super::data::{DataRoot, KILLED_PROCESS_TIMEOUT, drafts, saved_boards};
 use super::process::output::{self, errln};
 use super::{ScenarioArgs, recent};
 use crate::gui;
@@ -46,6 +46,8 @@ pub(crate) struct Opened {
     pub has_state_of_other_files: bool,
     /// The data of a vanished folder, which this one may be.
     pub offered_data: Option<Unassigned>,
+    /// What the start has done with the states of removed boards.
+    pub notes: Vec<StartNote>,
 }
 
 #[derive(Clone, Copy)]
@@ -65,10 +67,25 @@ pub(crate) fn open(
     purpose: Purpose<'_>,
 ) -> anyhow::Result<Opened> {
     let now = OffsetDateTime::now_utc().to_offset(offset);
-    let data = root.find(folder, now)?;
+    let data_of_windows = root.find(folder, now)?;
     let host = &host_name();
     let mut system = self::system(folder, &args.engine, host)?;
+    if let Purpose::Script(check) = purpose {
+        check(&system)?;
+    }
+    let is_apart = matches!(purpose, Purpose::Script(_)) && !root.shares_data_with_scripts();
+    let data = if is_apart { data_of_windows.of_scripts() } else { data_of_windows.clone() };
     let lock = data.lock_within(KILLED_PROCESS_TIMEOUT)?;
+    if is_apart {
+        if !args.fresh {
+            data.begin_as_copy_of(&data_of_windows, now).context(
+                "the first run begins with a copy of the windows' data, unless it has `--fresh`",
+            )?;
+        }
+        if let Some(record) = Record::read(&data_of_windows) {
+            record.write(&data);
+        }
+    }
     let saved_files =
         if folder.is_draft() { SavedFiles::Unknown } else { SavedFiles::compare(&data, folder) };
     let start = drafts::Start {
@@ -82,8 +99,7 @@ pub(crate) fn open(
     };
     let chosen = match purpose {
         Purpose::Windows if !folder.is_draft() => start.choose(),
-        Purpose::Windows => None,
-        Purpose::Script(check) => check(&system).map(|()| None)?,
+        Purpose::Windows | Purpose::Script(_) => None,
     };
     let mut running_draft =
         if folder.is_draft() { folder.path().map(Path::to_owned) } else { None };
@@ -100,13 +116,17 @@ pub(crate) fn open(
     let path =
         Owner::of(folder).filter(|_| !folder.is_draft()).and_then(|owner| owner.system_path());
     let offered_data =
-        path.and_then(|path| root.perhaps_moved(&system, &path, &data, &args.engine));
+        path.and_then(|path| root.perhaps_moved(&system, &path, &data_of_windows, &args.engine));
     prepare_state(&data, folder, running_draft.as_deref(), args.fresh, now)?;
+    let mut notes = Vec::new();
+    if running_draft.is_none() {
+        notes = empty_new_boards(&data, folder, now)?;
+    }
     if !folder.is_draft() {
         SavedFiles::note(&data, folder);
     }
     let has_state_of_other_files = saved_files == SavedFiles::Changed && data.has_state();
-    Ok(Opened { system, data, lock, draft, has_state_of_other_files, offered_data })
+    Ok(Opened { system, data, lock, draft, has_state_of_other_files, offered_data, notes })
 }
 
 /// Makes the stored state of earlier runs fit these files, or archives it.
@@ -130,6 +150,25 @@ fn prepare_state(
         }
     }
     Ok(())
+}
+
+/// Lets the boards that another program has added to the saved files start empty.
+fn empty_new_boards(
+    data: &Data,
+    folder: &Folder,
+    now: OffsetDateTime,
+) -> anyhow::Result<Vec<StartNote>> {
+    let mut notes = Vec::new();
+    for board in saved_boards::added_since_note(data, folder) {
+        if let Some(archive) = data.archive_namesake(&board, now)? {
+            errln!(
+                "The new board `{board}` starts empty. The data of the earlier board with that name is kept in {}",
+                archive.display()
+            );
+            notes.push(StartNote::NamesakeArchived(board));
+        }
+    }
+    Ok(notes)
 }
 
 /// Reads a scenario on a machine named `host`; `engines` replace the engines that it names.
@@ -224,6 +263,22 @@ impl ChoiceArgs {
 }
 
 impl Scenario {
+    /// The user's files that a start of this scenario reads. None if it cannot be read, which the
+    /// start then reports.
+    pub(crate) fn input_files(&self) -> Vec<PathBuf> {
+        let is_on_disk = |name: &&str| !builtin::NAMES.contains(name) && Path::new(name).exists();
+        let Some(path) = self.scenario.as_deref().filter(is_on_disk) else { return Vec::new() };
+        let Ok(folder) = self.folder() else { return vec![path.into()] };
+        let mut files = folder.paths_on_disk();
+        files.push(path.into());
+        for program in folder.boards().iter().flat_map(|board| &board.programs) {
+            if let (Some(command), Some(place)) = (program.setup.command(), folder.path()) {
+                files.extend(command.words.iter().map(|word| place.join(word)));
+            }
+        }
+        files
+    }
+
     pub(crate) fn folder(&self) -> anyhow::Result<Folder> {
         folder(self.scenario.as_deref().unwrap_or("dual-board"), &self.choices.choices())
     }

@@ -23,6 +23,7 @@ use twinboard_execution::run::spec::{ManualStep, RunSpec};
 use twinboard_execution::run::timeline::{SimRun, Timeline};
 use twinboard_execution::world::Snapshot;
 
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::long_run::LongRun;
 use super::process::output::errln;
 use super::process::terminal;
@@ -58,6 +59,13 @@ Examples:
   twinboard replay run.toml --trace run.jsonl
   twinboard replay run.toml --tui
   twinboard replay 'http://localhost:8000/#tb1:…' --windows";
+
+impl Replay {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        let inputs = Inputs::Arguments(vec![Path::new(&self.run)]);
+        CommandFiles { inputs, outputs: self.report_args.outputs() }
+    }
+}
 
 /// Repeats the run. The exit status is 0 when all expectations were met, 1 when not.
 pub(crate) fn run(replay: &Replay, offset: UtcOffset) -> anyhow::Result<ExitCode> {

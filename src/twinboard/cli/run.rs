@@ -23,6 +23,7 @@ use twinboard_execution::world::live::{self, LabOptions, Options};
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, errln};
 use super::process::{signals, terminal};
 use super::script::live_target::LiveTarget;
@@ -66,14 +67,13 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let purpose = open::Purpose::Script(&|system| run.check_consent(system));
     let open::Opened { system, data, lock: _lock, has_state_of_other_files, .. } =
         open::open(&mut folder, &run.scenario_args, &root, offset, purpose)?;
-    LastUse::note_script(&data, &system);
+    if root.shares_data_with_scripts() {
+        LastUse::note_script(&data, &system);
+    }
     if has_state_of_other_files {
         errln!(
             "The files have changed, and the earlier states are restored; `--fresh` starts without them."
         );
-    }
-    if data.settings_file().exists() {
-        errln!("This run changes the data that the windows use; `--data DIR` gives it other data.");
     }
     let by_hand = if run.by_hand { Some(run.step_input(&folder)?) } else { None };
     let trace_sink = run.report_args.trace_sink(&system, Some(offset))?;
@@ -125,6 +125,13 @@ fn play_script(
 }
 
 impl Run {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        CommandFiles {
+            inputs: Inputs::Scenario(&self.scenario),
+            outputs: self.report_args.outputs(),
+        }
+    }
+
     /// Fails if the scenario would execute code of its own without `--allow-commands`.
     fn check_consent(&self, system: &System) -> anyhow::Result<()> {
         if self.allow_commands || system.code().next().is_none() {
@@ -166,8 +173,12 @@ impl Run {
         });
         let bridges = bridges.collect::<anyhow::Result<Vec<_>>>()?;
         let owner = Owner::of(&folder).context("this system has no data folder")?;
-        let folder =
-            self.scenario_args.data_root()?.data_of(&owner).engine(&host.name, "mosquitto");
+        let data_root = self.scenario_args.data_root()?;
+        let mut data = data_root.data_of(&owner);
+        if !data_root.shares_data_with_scripts() {
+            data = data.of_scripts();
+        }
+        let folder = data.engine(&host.name, "mosquitto");
         let root = mosquitto::is_root();
         let replacements = Replacements { ports: &ports, bridges: &bridges, folder: &folder, root };
         Ok(without_passwords(&derive_conf(&board.conf.text, &replacements)))

@@ -24,6 +24,7 @@ use twinboard_execution::verdict::Verdict;
 use twinboard_execution::world::sim::World;
 
 use super::data::DataRoot;
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::long_run::LongRun;
 use super::process::output::{self, errln, outln};
 use super::process::terminal;
@@ -167,6 +168,13 @@ pub(crate) fn run(sim: &Sim, offset: UtcOffset) -> anyhow::Result<ExitCode> {
 }
 
 impl Sim {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        CommandFiles {
+            inputs: Inputs::Scenario(&self.scenario),
+            outputs: self.report_args.outputs(),
+        }
+    }
+
     /// Runs the random schedule of each seed.
     fn search(
         &self,

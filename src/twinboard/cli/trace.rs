@@ -23,7 +23,9 @@ use twinboard_execution::verdict::LOST_AFTER;
 use twinboard_execution::verdict::judge;
 use twinboard_execution::verdict::ledger::{Ledger, MessageKey};
 use twinboard_messaging::mqtt::{Filter, Topic};
+use twinboard_messaging::os::private;
 
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, Escaping, errln};
 use super::process::terminal;
 use super::script::report_args::exit_code;
@@ -81,6 +83,11 @@ pub(crate) fn trace(trace: &Trace) -> anyhow::Result<ExitCode> {
 }
 
 impl Trace {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        let inputs = Inputs::Arguments(vec![&self.file]);
+        CommandFiles { inputs, outputs: vec![("--pcapng", self.pcapng.as_deref())] }
+    }
+
     fn show(&self, out: &mut dyn Write) -> anyhow::Result<ExitCode> {
         let name = self.file.display();
         let mut painter = None;
@@ -237,7 +244,7 @@ impl Pcap {
     fn create(path: &Path, scenario: &str) -> anyhow::Result<Self> {
         let path = path.to_owned();
         let mut format = PcapNg::new(scenario);
-        let created = File::create(&path).and_then(|file| {
+        let created = private::create(&path).and_then(|file| {
             let mut file = io::BufWriter::new(file);
             format.begin(&mut file).map(|()| file)
         });

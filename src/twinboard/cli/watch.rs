@@ -29,6 +29,7 @@ use twinboard_messaging::broker::Address;
 use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::text::brief;
 
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, Escaping, errln};
 use super::process::{signals, terminal};
 use super::script::report_args::exit_code;
@@ -92,6 +93,12 @@ fn listen_address(text: &str) -> Result<SocketAddr, String> {
             Err("write a port from 0 to 65535, or HOST:PORT".to_owned())
         }
         Err(_) => super::open::socket_address(text),
+    }
+}
+
+impl Watch {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        CommandFiles { inputs: Inputs::None, outputs: self.trace_files.outputs() }
     }
 }
 

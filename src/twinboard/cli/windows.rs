@@ -43,6 +43,7 @@ use twinboard_messaging::net;
 
 use super::data::keeper::Keeper;
 use super::data::{DataRoot, drafts};
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::{output, signals};
 use super::script::trace_files::{TraceFiles, TraceSink};
 use super::{
@@ -72,6 +73,13 @@ pub(crate) struct Windows {
 }
 
 impl Windows {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        CommandFiles {
+            inputs: Inputs::Scenario(&self.scenario),
+            outputs: self.trace_files.outputs(),
+        }
+    }
+
     /// The arguments with which `run` plays the same system; none for a single program.
     pub(super) fn words_of_run(&self) -> Option<Vec<String>> {
         let system = self.scenario.scenario.as_deref().unwrap_or(builtin::NAMES[0]);
@@ -229,6 +237,7 @@ fn start_notes(opened: &Opened) -> Vec<StartNote> {
     if opened.has_state_of_other_files {
         notes.push(StartNote::FilesChanged);
     }
+    notes.extend(opened.notes.iter().cloned());
     notes.extend(opened.offered_data.clone().map(StartNote::MayHaveMoved));
     notes
 }

@@ -106,7 +106,7 @@ fn release_edited_states(
     let system = name(data.folder());
     let unassigned = |digest: &str| {
         let prefix = format!("{system}, edited ({digest}), found ");
-        Data::at(free_name(&root.unassigned_folder(), &prefix, now))
+        Data::at(free_name(&root.unassigned_folder(), &prefix, "", now))
     };
     // `--data` may name a folder that has other things, too.
     if !data.folder().join("in-use").exists() {

@@ -3,9 +3,9 @@
 //! The files are on the disk, or in memory, as in the web version. The search works the same for
 //! both. This file knows no file format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use twinboard_messaging::text::with_slashes;
 
@@ -38,6 +38,8 @@ pub struct Tree {
     pub changed: Arc<BTreeMap<PathBuf, String>>,
     /// All files, if they are not on the disk.
     memory: Option<Arc<BTreeMap<PathBuf, String>>>,
+    /// The files on the disk that this tree and its clones have read.
+    read: Arc<Mutex<BTreeSet<PathBuf>>>,
 }
 
 /// Files that are left out, each with the reason.
@@ -172,8 +174,15 @@ impl Tree {
             None if self.changed.contains_key(path) => Ok(self.changed[path].clone()),
             // A pipe or a device might never end.
             None if path.exists() && !path.is_file() => Err("it is not a regular file".to_owned()),
-            None => Disk::default().text(&path.to_string_lossy()),
+            None => {
+                self.read.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
+                Disk::default().text(&path.to_string_lossy())
+            }
         }
+    }
+
+    pub(crate) fn files_read(&self) -> BTreeSet<PathBuf> {
+        self.read.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(crate) fn names_in(&self, folder: &Path) -> Result<Vec<String>, String> {

@@ -93,15 +93,36 @@ impl Folder {
         })
     }
 
+    /// The paths of the files from which this system was read, and of those that they name.
+    pub fn paths_on_disk(&self) -> Vec<PathBuf> {
+        let mut paths = Vec::new();
+        for broker in self.project.iter().flat_map(|project| &project.brokers) {
+            paths.extend(broker.paths.tree.files_read());
+            let document = Document::new(&broker.joined.text);
+            paths.extend(named_paths(&document).filter_map(|path| broker.paths.find(path).ok()));
+        }
+        let Some(folder) = self.path() else { return paths };
+        paths.push(folder.join(HOME_FILE));
+        let others = ScenarioFiles { files: &self.files, folder: Some(folder) };
+        for (file, text) in &self.files {
+            paths.push(folder.join(file));
+            if is_conf(file.as_ref()) {
+                let joined = include::join("", text, &others);
+                paths.extend(joined.included.iter().map(|(path, _)| folder.join(path)));
+                paths.extend(
+                    named_paths(&Document::new(&joined.text)).map(|path| folder.join(path)),
+                );
+            }
+        }
+        paths
+    }
+
     /// The files of this folder that a conf file includes or names.
     pub(crate) fn files_named_in(&self, text: &str) -> BTreeMap<String, String> {
         let others = ScenarioFiles { files: &self.files, folder: self.path() };
         let joined = include::join("", text, &others);
         let document = Document::new(&joined.text);
-        let paths = document
-            .entries()
-            .filter(|entry| entry.option.is_some_and(|option| matches!(option.kind, Kind::Path(_))))
-            .map(|entry| entry.text());
+        let paths = named_paths(&document);
         // The path of a folder stands for all files in it.
         let paths =
             paths.filter(|path| is_inside(path)).flat_map(|path| match others.names_in(path) {
@@ -197,6 +218,14 @@ impl Folder {
         });
         Ok(Self::with_home(name, files.collect())?)
     }
+}
+
+/// The values of the options that name a file or a folder.
+fn named_paths(document: &Document) -> impl Iterator<Item = &str> {
+    document
+        .entries()
+        .filter(|entry| entry.option.is_some_and(|option| matches!(option.kind, Kind::Path(_))))
+        .map(|entry| entry.text())
 }
 
 /// The name of the scenario in a folder. That of a draft is without its date.

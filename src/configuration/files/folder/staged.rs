@@ -9,6 +9,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
+use twinboard_messaging::os::private;
 
 use crate::conf::paths::{name, parent};
 use crate::conf::text_file;
@@ -41,12 +42,13 @@ pub(super) fn write(file: &Path, bytes: &[u8], mode: Mode) -> io::Result<()> {
     // A killed process may have left a staged text.
     discard(file);
     let mut options = File::options();
+    options.write(true).create_new(true);
     // Nobody else may open it before it has the rights of the old file.
-    #[cfg(unix)]
-    if mode == Mode::Private || file.exists() {
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    }
-    let mut new = options.write(true).create_new(true).open(path(file))?;
+    let mut new = if mode == Mode::Private || file.exists() {
+        private::open(&mut options, &path(file))?
+    } else {
+        options.open(path(file))?
+    };
     if let Err(error) = rights::copy(file, &new, mode) {
         tracing::debug!(%error, "the file is new, or is going to be overwritten in place");
     }

@@ -21,7 +21,8 @@ use twinboard_messaging::text::hex;
 use super::draft_time;
 use super::home::{MACHINES, has_secrets};
 use super::staged::{self, Mode};
-use crate::conf::paths::{name, parent};
+use crate::conf::paths::{is_conf, name, parent};
+use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::text_file;
 
 /// A JSON object: the paths of the files, each with the digest of its old bytes, or null if the
@@ -195,13 +196,22 @@ impl Transaction {
             && draft_time(&self.folder).is_none()
             && !is_generated;
         let had_secrets =
-            old.is_some_and(|old| has_secrets(name(path), &String::from_utf8_lossy(old)));
-        if !belongs_to_user && !had_secrets && has_secrets(name(path), new) {
+            old.is_some_and(|old| may_have_login(name(path), &String::from_utf8_lossy(old)));
+        if !belongs_to_user && !had_secrets && may_have_login(name(path), new) {
             Mode::Private
         } else {
             Mode::Unchanged
         }
     }
+}
+
+/// Whether a file has a secret, or may have one in a user name or a command, as with an access token.
+fn may_have_login(file: &str, text: &str) -> bool {
+    let is_settings = file == SCENARIO_FILE || is_conf(file.as_ref());
+    let mut keys = text.lines().filter_map(|line| line.trim_start().split([' ', '\t', '=']).next());
+    has_secrets(file, text)
+        || (is_settings
+            && keys.any(|key| ["username", "remote_username", "command"].contains(&key)))
 }
 
 /// Gives each file its staged text. After an error, the files so far get their old bytes back.

@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use similar::{Algorithm, DiffTag, capture_diff_slices};
+use twinboard_messaging::os::private;
 
 use crate::conf::paths::{is_conf, is_inside, name, parent};
 use crate::conf::scenario::lesson::LESSON_FILE;
@@ -90,7 +91,7 @@ impl Folder {
             .inspect_err(|_| forget(&new))
     }
 
-    /// Keeps the files in a folder of the program's own, so that they are there again after a
+    /// Keeps the files in a private folder of the program's own, so that they are there again after a
     /// crash. What was there is replaced.
     ///
     /// # Errors
@@ -98,6 +99,8 @@ impl Folder {
     pub fn keep(&self, path: &Path) -> Result<(), String> {
         let old = Self::read(path).map_or_default(|old| contents(old.all_files()));
         let is_new = !path.exists();
+        private::create_folder(path)
+            .map_err(|why| format!("the folder {} cannot be made: {why}", path.display()))?;
         let written =
             Transaction { folder: path.to_owned(), old, new: contents(self.all_files()) }.write();
         if written.is_err() && is_new {

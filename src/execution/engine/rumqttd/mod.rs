@@ -121,7 +121,7 @@ pub(crate) async fn start_for(
     state: &Path,
     on_event: ProcessEventHandler,
 ) -> Result<(Process, SocketAddr), EngineError> {
-    std::fs::create_dir_all(state)
+    twinboard_messaging::os::private::create_folder(state)
         .map_err(io_error(format!("cannot make the folder {}", state.display())))?;
     let port = free_ports(1)?[0];
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));

@@ -14,7 +14,7 @@ pub(crate) mod readings;
 pub mod requests;
 mod retention;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -216,19 +216,18 @@ impl History {
         self.old_sensors = Arc::new(old_sensors);
     }
 
-    /// A sensor that is added again begins anew, and has not lost the state of the removed one.
+    /// A sensor that is added again, alone or with its board, begins anew, and has not lost the state
+    /// of the removed one.
     fn forget_removed_sensors(&mut self, system: &System, now: Duration) {
+        let mut present = BTreeSet::new();
         for (_, name, program) in system.programs() {
-            let lanes = Arc::make_mut(&mut self.sensors).range_mut((name.clone(), 0.into())..);
-            for ((_, sensor), lane) in lanes.take_while(|((owner, _), _)| owner == name) {
-                if program.setup.facts.sensors.iter().all(|(known, _)| known != sensor) {
-                    let number = lane.back().map_or(0, |last| last.number);
-                    *lane = Arc::new(Lane::from([Change {
-                        at: now,
-                        number,
-                        what: ChangeKind::Value(None, None),
-                    }]));
-                }
+            present.extend(program.setup.facts.sensors.iter().map(|(sensor, _)| (name, sensor)));
+        }
+        for ((program, sensor), lane) in Arc::make_mut(&mut self.sensors) {
+            if !present.contains(&(program, sensor)) {
+                let number = lane.back().map_or(0, |last| last.number);
+                let removal = Change { at: now, number, what: ChangeKind::Value(None, None) };
+                *lane = Arc::new(Lane::from([removal]));
             }
         }
     }

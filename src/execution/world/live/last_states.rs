@@ -48,6 +48,8 @@ impl LastStatesFile {
     /// Writes the file if a sensor has changed, or if the last attempt has failed. A default and a
     /// measured value are not worth noting.
     pub(super) fn update(&mut self, snapshot: &Snapshot) {
+        let has_forgotten = self.forget_removed_programs(snapshot);
+        self.is_written &= !has_forgotten;
         let mut count = 0;
         // The engine, the program and the sensor of each new state.
         let mut changed = Vec::new();
@@ -77,7 +79,7 @@ impl LastStatesFile {
                 }
             }
         }
-        if count == 0 || (self.is_written && changed.is_empty()) {
+        if (count == 0 && !has_forgotten) || (self.is_written && changed.is_empty()) {
             return;
         }
         let written = match json::write_padded(&self.path, &self.states, count * RESERVE_PER_SENSOR)
@@ -95,6 +97,18 @@ impl LastStatesFile {
         {
             tracing::warn!(%error, "the next start may not say which states are lost");
         }
+    }
+
+    /// A later program with the name of a removed one has not lost its states. Returns whether any
+    /// were noted.
+    fn forget_removed_programs(&mut self, snapshot: &Snapshot) -> bool {
+        let mut has_forgotten = false;
+        for programs in self.states.values_mut() {
+            let before = programs.len();
+            programs.retain(|name, _| snapshot.programs().any(|(_, it)| it.name.as_str() == name));
+            has_forgotten |= programs.len() < before;
+        }
+        has_forgotten
     }
 
     /// Marks the new states, and overwrites the file in place, which needs no free space.

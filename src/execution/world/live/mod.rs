@@ -275,6 +275,8 @@ struct World {
     /// The sessions of bridges and programs that were removed from the system, until they are
     /// ended.
     left_sessions: BTreeSet<(NodeName, ClientId)>,
+    /// The archives of removed boards, by the change that has added a board with the same name.
+    namesakes: BTreeMap<(u64, HostName), PathBuf>,
     /// The programs that were built in when they last ran on the present state.
     ran_built_in: BTreeSet<NodeName>,
     ports: PortChoice,
@@ -347,6 +349,7 @@ impl World {
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
             left_sessions: BTreeSet::new(),
+            namesakes: BTreeMap::new(),
             ran_built_in: BTreeSet::new(),
             observers,
             ports: if auto_ports { PortChoice::Free } else { lab.ports },

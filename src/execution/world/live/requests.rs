@@ -1,7 +1,7 @@
 //! Carries out the requests that only the live world has (`LiveRequest`). A person at a window can
 //! allow or decline the programs that a scenario wants to execute, cut off one client from outside,
 //! open a board's broker to the network, send an HTTP request to it, save the system under another
-//! name, and change between its drafts.
+//! name, change between its drafts, and give a new board an empty disk.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use super::World;
 use super::data::Data;
 use super::host::LiveNode;
 use crate::trace::Event;
+use crate::trace::fact::Fact;
 use crate::verdict::ledger::SessionKey;
 use crate::world::backend::WorldBackend;
 use crate::world::commands::{change_with_state, restart_disk_users};
@@ -56,8 +57,42 @@ impl World {
             LiveRequest::ChangeWithState(system, change) => {
                 change_with_state(self, system, |world| world.exchange_state(&change)).await?;
             }
+            LiveRequest::ArchiveNamesakes { change, boards } => {
+                boards.into_iter().try_for_each(|board| self.archive_namesake(change, board))?;
+            }
+            LiveRequest::SwapWithNamesakes { change, boards } => {
+                boards.into_iter().try_for_each(|board| self.swap_with_namesake(change, board))?;
+            }
             LiveRequest::Trial(request) => self.carry_out_trial_step(request).await?,
         }
+        Ok(())
+    }
+
+    fn archive_namesake(&mut self, change: u64, board: HostName) -> Result<(), String> {
+        // The change that should have removed this board has failed, so it is not new.
+        if self.system.host_index(&board).is_ok() {
+            return Ok(());
+        }
+        let archived = self.data.archive_namesake(&board, self.local_time());
+        let Some(archive) = archived.map_err(|error| error.to_string())? else { return Ok(()) };
+        self.record_now(Event::Note(format!(
+            "the new board {board} starts empty; the disk of the earlier one is kept in {}",
+            archive.display()
+        )));
+        self.record_now(Fact::DiskErased { board: board.clone() }.into());
+        self.archived_states = self.data.archived_states();
+        self.namesakes.insert((change, board), archive);
+        Ok(())
+    }
+
+    fn swap_with_namesake(&mut self, change: u64, board: HostName) -> Result<(), String> {
+        let Some(archive) = self.namesakes.get(&(change, board.clone())) else { return Ok(()) };
+        // The undo has failed, so the board still uses its disk.
+        if self.system.host_index(&board).is_ok() {
+            return Ok(());
+        }
+        self.data.swap_with_namesake(&board, archive).map_err(|error| error.to_string())?;
+        self.record_now(Fact::DiskErased { board }.into());
         Ok(())
     }
 

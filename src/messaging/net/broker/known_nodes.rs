@@ -41,7 +41,7 @@ impl KnownNodes {
         self.addresses.truncate(MAX_KNOWN);
         let Some(file) = &self.file else { return Ok(()) };
         let new_file = file.with_extension("nodes.new");
-        fs::write(&new_file, self.addresses.join("\n") + "\n")?;
+        crate::os::private::write(&new_file, self.addresses.join("\n") + "\n")?;
         fs::rename(new_file, file)
     }
 }

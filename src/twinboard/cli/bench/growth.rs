@@ -29,10 +29,10 @@ pub(crate) struct GrowthArgs {
     #[command(flatten)]
     options: Options,
     #[command(flatten)]
-    output: Output,
+    pub(super) output: Output,
     /// Also write a chart to this file
     #[arg(long, value_name = "FILE")]
-    svg: Option<PathBuf>,
+    pub(super) svg: Option<PathBuf>,
 }
 
 /// Runs the bench. The exit status is 1 when a value could not be measured.

@@ -13,10 +13,11 @@ pub(super) mod drafts;
 pub(super) mod keeper;
 mod last_work;
 pub(crate) mod owner;
+pub(super) mod saved_boards;
 pub(super) mod saved_files;
 mod unassigned;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -31,6 +32,7 @@ use twinboard_configuration::files::save::draft::Draft;
 use twinboard_execution::world::live::data::{
     Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
 };
+use twinboard_messaging::os::private;
 use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
@@ -72,6 +74,11 @@ impl DataRoot {
             }
             _ => Data::named(&self.path, &owner.name),
         }
+    }
+
+    /// Whether scripts run on the data of the windows, and not [beside it](Data::of_scripts).
+    pub(crate) fn shares_data_with_scripts(&self) -> bool {
+        self.is_by_name
     }
 
     /// The data folder of a system without an [`Owner`], which has begun at this time.
@@ -151,7 +158,7 @@ impl DataRoot {
             return Ok(());
         }
         let prefix = format!("{} until ", name(data.folder()));
-        move_data(data, &Data::at(free_name(&self.unassigned_folder(), &prefix, now)), None)
+        move_data(data, &Data::at(free_name(&self.unassigned_folder(), &prefix, "", now)), None)
     }
 
     pub(crate) fn unassigned_folder(&self) -> PathBuf {
@@ -187,7 +194,11 @@ impl DataRoot {
 
     /// Waits until no other process moves data folders. The lock ends when the file is dropped.
     fn lock(&self) -> Result<File, DataError> {
-        fs::create_dir_all(&self.path).map_err(error("cannot make the folder", &self.path))?;
+        private::create_folder(&self.path).map_err(error("cannot make the folder", &self.path))?;
+        // A folder that `--data` names may have other things, and keeps its mode.
+        if !self.is_by_name {
+            private::restrict(&self.path);
+        }
         let cannot = error("cannot store data in", &self.path);
         let file = File::create(self.path.join(".lock")).map_err(&cannot)?;
         file.lock().map_err(&cannot)?;
@@ -200,6 +211,9 @@ impl DataRoot {
 fn move_data(from: &Data, to: &Data, system: Option<&Path>) -> Result<(), DataError> {
     // Windows does not move a folder with an open file.
     drop(from.lock()?);
+    if from.of_scripts().is_in_use() {
+        drop(from.of_scripts().lock()?);
+    }
     for path in from.drafts() {
         if let Err(error) = Draft::redirect(&path, system) {
             tracing::warn!(%error, "unsaved work still names its old folder");

@@ -38,6 +38,7 @@ impl SavedFiles {
     pub(in crate::cli) fn note(data: &Data, folder: &Folder) {
         let Some(record) = Record::read(data) else { return };
         json::write(&data.folder().join(FILE), &digests(&record.path, paths(&record, folder)));
+        super::saved_boards::note(data, folder);
     }
 }
 

@@ -16,6 +16,7 @@ use twinboard_configuration::conf::mosquitto::log::{Destination, LogType};
 use twinboard_messaging::broker::Event;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::ClientId;
+use twinboard_messaging::os::private;
 use twinboard_messaging::text::{visible, visible_lines};
 
 use super::output::{self, errln};
@@ -151,7 +152,7 @@ fn open_files(options: &LogOptions) -> anyhow::Result<Vec<File>> {
     let mut files = Vec::new();
     for destination in &options.destinations {
         if let Destination::File(path) = destination {
-            let file = OpenOptions::new().create(true).append(true).open(path);
+            let file = private::open(OpenOptions::new().create(true).append(true), path);
             files.push(file.with_context(|| format!("log_dest file {}", path.display()))?);
         }
     }

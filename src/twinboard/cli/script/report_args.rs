@@ -22,6 +22,7 @@ use twinboard_execution::verdict::Ruling;
 
 use super::real_system::RealSystem;
 use super::trace_files::{TraceFiles, TraceSink};
+use crate::cli::overwriting::Output;
 use crate::cli::process::output;
 use crate::cli::process::terminal;
 
@@ -54,6 +55,12 @@ pub(in crate::cli) enum Format {
 }
 
 impl ReportArgs {
+    pub(in crate::cli) fn outputs(&self) -> Vec<Output<'_>> {
+        let mut outputs = self.trace_files.outputs();
+        outputs.push(("--output", self.output.as_deref()));
+        outputs
+    }
+
     pub(in crate::cli) fn is_text(&self) -> bool {
         self.report == Format::Text
     }

@@ -11,6 +11,7 @@ use twinboard_execution::report::pcapng::PcapNg;
 use twinboard_execution::report::recorder::Recorder;
 use twinboard_execution::trace::{Entry, EntryHandler};
 
+use crate::cli::overwriting::Output;
 use crate::cli::process::output::errln;
 
 /// Options for the files that a trace is written to during a run.
@@ -34,6 +35,10 @@ struct SinkState {
 }
 
 impl TraceFiles {
+    pub(in crate::cli) fn outputs(&self) -> Vec<Output<'_>> {
+        vec![("--trace", self.trace.as_deref()), ("--pcapng", self.pcapng.as_deref())]
+    }
+
     /// Creates the files. If they are `blocking`, the run waits while a file is slow, which only
     /// simulated time can do.
     pub(crate) fn open(

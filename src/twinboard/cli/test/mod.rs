@@ -9,6 +9,7 @@ mod temp_folder;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -33,6 +34,7 @@ use twinboard_messaging::net::{self, BindError};
 use time::UtcOffset;
 
 use super::open;
+use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, errln};
 use super::process::{signals, terminal};
 use super::script::live_target::LiveTarget;
@@ -213,6 +215,14 @@ fn play(
 }
 
 impl Test {
+    pub(super) fn files(&self) -> CommandFiles<'_> {
+        // An argument may also have the form `--config=FILE`.
+        let values = self.command.iter().filter_map(|word| Some(word.split_once('=')?.1));
+        let words = self.command.iter().map(String::as_str).chain(values);
+        let inputs = Inputs::Arguments(words.map(Path::new).collect());
+        CommandFiles { inputs, outputs: self.report_args.outputs() }
+    }
+
     fn plan(&self) -> anyhow::Result<Plan> {
         let is_chosen = |trial: &Trial| match trial {
             _ if self.skip.contains(trial) => false,

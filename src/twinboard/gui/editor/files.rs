@@ -14,7 +14,7 @@ use twinboard_configuration::files::save::draft::Draft;
 use twinboard_configuration::files::save::origin::{Origin, Texts};
 use twinboard_configuration::lint;
 use twinboard_configuration::system::sensor_keys::SensorKeys;
-use twinboard_configuration::system::{Command, Node, System};
+use twinboard_configuration::system::{Command, HostName, Node, System};
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::world::request::{LiveRequest, NextState, StateSwap};
 use twinboard_messaging::text::joined;
@@ -156,8 +156,9 @@ pub(crate) enum Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Operation {
     Change,
-    Undo,
-    Redo,
+    /// With the [number](Change::number) of the change.
+    Undo(u64),
+    Redo(u64),
 }
 
 /// A change in the history, with the texts to which undoing it, or doing it again, leads.
@@ -172,6 +173,8 @@ struct Change {
     /// with its passwords.
     home: Arc<Home>,
     kind: Kind,
+    /// The value of [`Files::changes`] before it was first made.
+    number: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -198,6 +201,7 @@ impl Change {
             texts,
             home: Arc::clone(&folder.home),
             kind: Kind::Edit,
+            number: 0,
         }
     }
 }
@@ -321,7 +325,7 @@ impl Files {
     }
 
     fn remember(&mut self, change: Change) {
-        self.undo.push(change);
+        self.undo.push(Change { number: self.changes, ..change });
         if self.undo.len() > MAX_UNDO {
             self.undo.remove(0);
         }
@@ -466,11 +470,13 @@ impl Files {
         let opposite_changes = if is_undo { &mut self.redo } else { &mut self.undo };
         opposite_changes.push(Change {
             name: change.name.clone(),
+            number: change.number,
             kind,
             ..Change::new(&change.what, self.running.clone(), &self.source.folder)
         });
         self.source.folder = source.folder;
-        let operation = if is_undo { Operation::Undo } else { Operation::Redo };
+        let operation =
+            if is_undo { Operation::Undo(change.number) } else { Operation::Redo(change.number) };
         self.send(operation, &change.what, &system, state, outbox);
         // The undo of a reset also brings back the text that was typed, but not applied.
         if let Some(typed) = typed {
@@ -494,15 +500,35 @@ impl Files {
             old.folder.files.clone_from(&self.running);
             old.system().ok().map(Arc::new)
         });
-        let effects = old.map_or_default(|old| effects(&old, system));
+        let effects = old.as_ref().map_or_default(|old| effects(old, system));
         let title = match operation {
             Operation::Change => "",
-            Operation::Undo => "Undone: ",
-            Operation::Redo => "Done again: ",
+            Operation::Undo(_) => "Undone: ",
+            Operation::Redo(_) => "Done again: ",
         };
         let text = format!("{title}{what}.{effects}");
         self.message = Some(Message::new(text));
-        self.tell_world(system, state, outbox);
+        // A reset exchanges the states of all boards.
+        let Some(old) = old.filter(|_| state.is_none() && self.is_live()) else {
+            return self.tell_world(system, state, outbox);
+        };
+        let added = boards_only_in(system, &old);
+        match operation {
+            Operation::Change if !added.is_empty() => {
+                outbox.send(LiveRequest::ArchiveNamesakes { change: self.changes, boards: added });
+            }
+            Operation::Redo(change) if !added.is_empty() => {
+                outbox.send(LiveRequest::SwapWithNamesakes { change, boards: added });
+            }
+            _ => {}
+        }
+        self.tell_world(system, None, outbox);
+        let removed = boards_only_in(&old, system);
+        if let Operation::Undo(change) = operation
+            && !removed.is_empty()
+        {
+            outbox.send(LiveRequest::SwapWithNamesakes { change, boards: removed });
+        }
     }
 
     fn tell_world(&mut self, system: &Arc<System>, state: Option<StateSwap>, outbox: &Outbox) {
@@ -516,6 +542,11 @@ impl Files {
             _ => outbox.send(Command::ChangeSystem(system, Arc::new(self.source.folder.clone()))),
         }
     }
+}
+
+fn boards_only_in(system: &System, other: &System) -> Vec<HostName> {
+    let names = system.hosts.iter().map(|host| &host.name);
+    names.filter(|name| other.host_index(name).is_err()).cloned().collect()
 }
 
 /// Says which brokers and programs restart with other settings, and which sensors leave their

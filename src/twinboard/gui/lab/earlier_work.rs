@@ -174,6 +174,9 @@ fn sentence(note: &StartNote) -> String {
         StartNote::FilesChanged => String::from(
             "The states were restored from a start with other files at this path; \"Reset\" starts without them.",
         ),
+        StartNote::NamesakeArchived(board) => format!(
+            "The new board \"{board}\" starts empty. \"Stored data…\" has the data of the earlier board with that name."
+        ),
         StartNote::Renamed(renamed) => renamed.to_string(),
         StartNote::MayHaveMoved(Unassigned { label, draft, reaches_out, .. }) => format!(
             "An earlier folder {label} has left data{}. Use that if you have moved or restored the folder here.{}",

@@ -147,3 +147,23 @@ fn a_first_secret_makes_only_twinboards_own_files_private() {
     write(all(""), all("remote_password p")).expect("changed files");
     assert_eq!(paths.map(|path| path.metadata().expect("a file").mode() & 0o777), [0o644, 0o600]);
 }
+
+#[test]
+#[cfg(unix)]
+fn a_new_file_with_a_user_name_or_a_command_is_private() {
+    use std::os::unix::fs::MetadataExt as _;
+
+    for (name, text) in [
+        ("cloud.conf", "connection cloud\nremote_username A1b2C3\n"),
+        ("scenario.toml", "[[board.program]]\nusername=\"A1b2C3\"\n"),
+        ("scenario.toml", "[[board.program]]\ncommand = [\"lamp\", \"--token\", \"A1b2C3\"]\n"),
+    ] {
+        let root = tempfile::tempdir().expect("a folder");
+        let new = [(name.into(), text.to_owned())].into();
+        Transaction { folder: root.path().to_owned(), old: Contents::new(), new }
+            .write()
+            .expect("it is written");
+        let mode = root.path().join(name).metadata().expect("a file").mode();
+        assert_eq!(mode & 0o777, 0o600, "{text}");
+    }
+}

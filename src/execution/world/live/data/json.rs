@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use twinboard_messaging::os::private;
 
 /// `None` if there is no such file, or, with a warning, if it cannot be read.
 pub fn read<T: DeserializeOwned>(path: &Path) -> Option<T> {
@@ -29,7 +30,7 @@ pub fn write(path: &Path, value: &impl Serialize) {
 /// Replaces the file by a rename, so that it is never half written. It ends with `spaces`.
 pub(crate) fn write_padded(path: &Path, value: &impl Serialize, spaces: usize) -> io::Result<()> {
     let new = path.with_extension("new");
-    path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    fs::write(&new, serde_json::to_string(value)? + &" ".repeat(spaces))?;
+    path.parent().map_or(Ok(()), private::create_folder)?;
+    private::write(&new, serde_json::to_string(value)? + &" ".repeat(spaces))?;
     fs::rename(new, path)
 }

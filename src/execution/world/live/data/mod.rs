@@ -8,11 +8,13 @@
 //! state/<board>/relays.json        what the relays of its bridges have subscribed to
 //! state/.sensors.json              what the sensors showed last, to name those that a start has lost
 //! state/.added-boards.json         the boards that were added since the last save
-//! aside/<day and time>/…           a state that a fresh start archived
+//! aside/<day and time>/…           a state that a fresh start archived, or that of a removed board
 //! unsaved/system <day and time>/…  a draft
 //! unsaved-states/<its name>/…      the state of a draft that does not run
 //! saved-files.json                 the digests of the system's files, when they last ran
 //! offered-data.json                the path of a vanished system, while its data is offered
+//! saved-boards.json                the boards that those files had
+//! run/…                            the data folder of `twinboard run`, unless it has `--data`
 //! owner.json                       the path of the system's folder
 //! last-use.json                    its last engines and sensors, and whether a script has run since
 //! windows.ron                      the places of the windows, and the console's buttons
@@ -25,6 +27,7 @@ mod draft_states;
 pub mod json;
 #[doc(hidden)]
 pub mod last_use;
+mod namesakes;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
@@ -37,7 +40,7 @@ use time::macros::format_description;
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::{DRAFT, draft_time};
 use twinboard_configuration::system::name::HostName;
-use twinboard_messaging::os::fsync;
+use twinboard_messaging::os::{fsync, private};
 use twinboard_messaging::text::visible;
 
 const LOCK_FILE: &str = "in-use";
@@ -108,13 +111,17 @@ impl Data {
         }
     }
 
-    /// Creates the folder and locks it for this process.
+    /// Creates the folder, makes its contents private, and locks it for this process.
     ///
     /// # Errors
     /// If the folder cannot be created or written, or if another process has locked it.
     pub fn lock(&self) -> Result<FolderLock, DataError> {
         let folder = &self.folder;
-        fs::create_dir_all(folder).map_err(error("cannot make the folder", folder))?;
+        private::create_folder(folder).map_err(error("cannot make the folder", folder))?;
+        // The folder itself may be the user's own, if `--data` names its parent.
+        for name in ["state", "aside", "erased", "unsaved", "unsaved-states", "windows.ron"] {
+            private::restrict(&folder.join(name));
+        }
         let path = folder.join(LOCK_FILE);
         let cannot = || error("cannot store data in", folder);
         let mut options = File::options();
@@ -161,19 +168,30 @@ impl Data {
         &self.folder
     }
 
+    /// The data folder in which scripts run, so that they do not change the state of the windows.
+    #[must_use]
+    pub fn of_scripts(&self) -> Self {
+        Self::at(self.folder.join("run"))
+    }
+
+    /// The folder with all that a board has stored.
+    fn board(&self, board: &HostName) -> PathBuf {
+        self.state().join(folder_name(board.as_str()))
+    }
+
     /// The database of a board's native broker.
     pub fn store(&self, board: &HostName) -> PathBuf {
-        self.state().join(folder_name(board.as_str())).join("broker.db")
+        self.board(board).join("broker.db")
     }
 
     /// The folder of a board's broker of another engine.
     pub fn engine(&self, board: &HostName, engine: &str) -> PathBuf {
-        self.state().join(folder_name(board.as_str())).join(engine)
+        self.board(board).join(engine)
     }
 
     /// The file in which the relays of a board remember their subscriptions.
     pub(super) fn relays(&self, board: &HostName) -> PathBuf {
-        self.state().join(folder_name(board.as_str())).join("relays.json")
+        self.board(board).join("relays.json")
     }
 
     /// The file with the last states of the sensors. No board can have its name.
@@ -223,7 +241,7 @@ impl Data {
         if to.exists() {
             std::fs::remove_dir_all(&to)?;
         }
-        std::fs::create_dir_all(erased)?;
+        private::create_folder(&erased)?;
         std::fs::rename(from, to)
     }
 
@@ -279,7 +297,7 @@ impl Data {
             vec![self.engine(board, engine.name())]
         };
         let prefix = format!("{} ", folder_name(board.as_str()));
-        let to = free_name(&self.folder.join("erased"), &prefix, now);
+        let to = free_name(&self.folder.join("erased"), &prefix, "", now);
         for path in saved.iter().filter(|path| path.exists()) {
             move_folder(path, &to.join(path.file_name().unwrap_or_default()))?;
         }
@@ -289,7 +307,7 @@ impl Data {
     /// Moves a state among the archives, and returns its new folder.
     #[doc(hidden)]
     pub fn add_archive(&self, state: &Path, time: OffsetDateTime) -> Result<PathBuf, DataError> {
-        let to = free_name(&self.folder.join("aside"), "", time);
+        let to = free_name(&self.folder.join("aside"), "", "", time);
         move_folder(state, &to)?;
         Ok(to)
     }
@@ -329,6 +347,26 @@ impl Data {
         self.restore_state(&self.complete_copy(from)?, now)
     }
 
+    /// Gives a folder that has never had a state a copy of that in `other`, with the notes about the
+    /// files that have made it.
+    ///
+    /// # Errors
+    /// If a file cannot be copied, or a process uses `other`.
+    pub fn begin_as_copy_of(&self, other: &Self, now: OffsetDateTime) -> Result<(), DataError> {
+        let has_begun = self.state().exists() || !self.archived_states().is_empty();
+        if has_begun || !other.has_state() {
+            return Ok(());
+        }
+        let _lock = other.lock()?;
+        for name in ["renamed", "saved-files.json", "saved-boards.json"] {
+            let note = other.folder.join(name);
+            if note.exists() {
+                fs::copy(&note, self.folder.join(name)).map_err(error("cannot copy", &note))?;
+            }
+        }
+        self.copy_state_from(&other.state(), now)
+    }
+
     /// Copies a state to a temporary place, from which one rename puts all of it to use.
     fn complete_copy(&self, from: &Path) -> Result<PathBuf, DataError> {
         let copy = self.folder.join("copying");
@@ -336,7 +374,8 @@ impl Data {
             fs::remove_dir_all(&copy).map_err(error("cannot remove", &copy))?;
         }
         // A system that has stored nothing has no folder for its state.
-        let copied = if from.exists() { copy_folder(from, &copy) } else { fs::create_dir(&copy) };
+        let copied =
+            if from.exists() { copy_folder(from, &copy) } else { private::create_folder(&copy) };
         copied.map_err(error("cannot copy the state from", from))?;
         Ok(copy)
     }
@@ -383,14 +422,14 @@ pub fn last_change(folder: &Path) -> Option<SystemTime> {
 /// Moves a folder in one step, after making the folders above its new place.
 #[doc(hidden)]
 pub fn move_folder(from: &Path, to: &Path) -> Result<(), DataError> {
-    let made = to.parent().map_or(Ok(()), fs::create_dir_all);
+    let made = to.parent().map_or(Ok(()), private::create_folder);
     made.and_then(|()| fs::rename(from, to)).map_err(error("cannot move the data to", to))
 }
 
 /// The files keep their times, one of which is a store's [`NewestTime`](twinboard_messaging::store::NewestTime).
 #[doc(hidden)]
 pub fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
+    private::create_folder(to)?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let metadata = entry.metadata()?;
@@ -428,9 +467,10 @@ fn is_device_name(name: &str) -> bool {
 
 /// A free name that sorts by time.
 #[doc(hidden)]
-pub fn free_name(folder: &Path, prefix: &str, now: OffsetDateTime) -> PathBuf {
+pub fn free_name(folder: &Path, prefix: &str, suffix: &str, now: OffsetDateTime) -> PathBuf {
     let format = format_description!("[year]-[month]-[day] [hour].[minute].[second]");
-    let name = prefix.to_owned() + &now.format(&format).expect("a date has all these parts");
+    let time = now.format(&format).expect("a date has all these parts");
+    let name = format!("{prefix}{time}{suffix}");
     let first = folder.join(&name);
     let others = (2..).map(|number| folder.join(format!("{name} ({number})")));
     let mut names = std::iter::once(first).chain(others);
@@ -505,6 +545,23 @@ mod tests {
         let error = data.restore_state(&first, now).expect_err("it is gone").to_string();
         assert!(error.contains("does not exist any more"), "{error}");
         assert!(store.exists(), "a failed restore changes nothing");
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn the_states_of_an_earlier_release_become_private() {
+        use std::os::unix::fs::PermissionsExt as _;
+
+        let root = tempfile::tempdir().expect("a folder");
+        let data = Data::named(root.path(), "lab");
+        let folders = ["", "state", "aside", "unsaved"].map(|name| data.folder.join(name));
+        for folder in &folders {
+            fs::create_dir_all(folder).expect("made");
+            fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).expect("a mode");
+        }
+        let _lock = data.lock().expect("it is free");
+        let modes = folders.map(|it| it.metadata().expect("a folder").permissions().mode() & 0o777);
+        assert_eq!(modes, [0o755, 0o700, 0o700, 0o700]);
     }
 
     #[test]

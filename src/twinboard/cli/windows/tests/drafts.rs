@@ -68,7 +68,7 @@ fn continue_brings_the_data_back_after_a_fresh_start() {
 }
 
 #[test]
-fn a_script_runs_the_saved_files_and_leaves_the_draft_its_data() {
+fn a_script_runs_the_saved_files_and_leaves_the_draft_alone() {
     let mut user = with_unforwarded_ko(&[Quit]);
     let line = Cli::parse_from(["twinboard"]).windows;
     let mut files = line.scenario.folder().expect("built in");
@@ -84,8 +84,7 @@ fn a_script_runs_the_saved_files_and_leaves_the_draft_its_data() {
     assert!(script.system.brokers().any(|(.., broker)| broker.conf.text.contains("card1 in 2")));
     drop(script);
     user.take(&start(BUILT_IN));
-    assert!(!user.lab().view().design.rule.is_out);
-    user.take(&Continue);
+    assert!(user.lab().view().design.rule.is_out);
     expect_unforwarded_ko(&mut user);
 }
 

@@ -371,7 +371,13 @@ impl Model {
                 lab.undo = None;
             }
             Step::TypeMistake => lab.has_typed_mistake = true,
-            Step::AddBoard => lab.design.added = vec![switch("sensor7")],
+            Step::AddBoard => {
+                lab.design.added = vec![switch("sensor7")];
+                for retained in system.data.values_mut() {
+                    retained.failed = retained.failed_among(&sensors(&before));
+                    retained.texts.clear();
+                }
+            }
             Step::AddSensor => lab.design.added.push(switch("sensor8")),
             Step::ChangeValues => lab.design.added[0].has_texts ^= true,
             Step::RenameSensor(name) => lab.design.added[0].name.clone_from(name),

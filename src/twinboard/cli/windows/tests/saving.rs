@@ -113,3 +113,37 @@ fn after_save_as_the_original_has_nothing_of_an_added_board() {
         }
     }
 }
+
+#[track_caller]
+fn expect_without_alarm(user: &mut User, failed_sensors: &str) {
+    assert_eq!(user.failed_sensors(), failed_sensors);
+    assert_eq!(user.lab().snapshot.last_error, None);
+    assert!(!user.lab().app.shows_part("has lost its"), "{:?}", user.lab().app.names());
+}
+
+#[test]
+fn a_new_board_starts_empty_after_a_start_without_the_one_that_had_its_name() {
+    let mut user = play(&[start(BUILT_IN), click("2"), AddBoard, click("sensor7"), Undo]);
+    user.take_all(&[Quit, start(BUILT_IN), AddBoard]);
+    expect_without_alarm(&mut user, "2");
+}
+
+#[test]
+fn a_new_board_starts_empty_and_undo_brings_back_the_removed_one_with_its_name() {
+    let mut user = play(&[start(BUILT_IN), click("2"), AddBoard, click("sensor7")]);
+    user.lab().app.select("Board 3");
+    user.press(&["Delete Board 3"]);
+    user.take(&Undo);
+    assert_eq!(user.failed_sensors(), "2 sensor7");
+    user.lab().app.select("Board 3");
+    user.press(&["Delete Board 3"]);
+    user.take(&AddBoard);
+    expect_without_alarm(&mut user, "2");
+    user.take_all(&[Undo, Undo]);
+    expect_without_alarm(&mut user, "2 sensor7");
+    user.press(&["Menu", "Redo*"]);
+    user.press(&["Menu", "Redo*"]);
+    expect_without_alarm(&mut user, "2");
+    user.press(&["Menu", "Stored data…", "Restore *"]);
+    assert_eq!(user.failed_sensors(), "sensor7");
+}
