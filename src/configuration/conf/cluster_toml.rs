@@ -9,6 +9,9 @@
 //! gossip_addr = "0.0.0.0:7946"      cluster_node node1
 //! peer_addr = "0.0.0.0:7947"        cluster_seeds node1:7946
 //! seeds = ["node1:7946"]
+//! [persistence]                     persistence true
+//! path = "data"                     persistence_location data
+//!                                   persistence_file node1.db
 //! ```
 //!
 //! Everything else is ignored with a warning, unless that could let in clients that the file is
@@ -24,9 +27,10 @@ use super::mosquitto::{DEFAULT_PORT, GOSSIP_PORT};
 use super::nearest::nearest;
 use super::{MistakeKind, toml_error};
 
-/// The keys of [`NodeFile`], [`ServerTable`] and [`ClusterTable`].
-const FILE_KEYS: &[&str] = &["server", "cluster"];
+/// The keys of [`NodeFile`], [`ServerTable`], [`PersistenceTable`] and [`ClusterTable`].
+const FILE_KEYS: &[&str] = &["server", "persistence", "cluster"];
 const SERVER_KEYS: &[&str] = &["bind"];
+const PERSISTENCE_KEYS: &[&str] = &["enabled", "path"];
 const CLUSTER_KEYS: &[&str] =
     &["enabled", "node_id", "gossip_addr", "peer_addr", "seeds", "secret"];
 
@@ -44,13 +48,18 @@ const SECURITY_SECTIONS: [SecuritySection; 2] = [
     SecuritySection { name: "acl", option: "acl_file", switch: "VIBEMQ__ACL__ENABLED" },
 ];
 
+const SAVES_AT_ONCE: &str = "the node saves each message before it acknowledges it";
+
 /// What a user has to know about some of the ignored keys.
 const ADVICE: &[(&str, &str)] = &[
     ("acl", "every client may use every topic; for an ACL, write a mosquitto.conf"),
     ("auth", "clients need no password; for passwords, write a mosquitto.conf"),
+    ("backend", "the node keeps its state in an SQLite file"),
+    ("flush_interval", SAVES_AT_ONCE),
+    ("flush_interval_ms", SAVES_AT_ONCE),
     ("limits", "Twinboard's default limits apply, and no address is banned"),
+    ("max_batch_size", SAVES_AT_ONCE),
     ("metrics", "for `/health`, write a mosquitto.conf with a listener for `protocol http_api`"),
-    ("persistence", "the node keeps its state in memory; for a store, write a mosquitto.conf"),
     ("proxy_protocol", "turn the PROXY header off in the balancer, or its clients are refused"),
     ("tls_bind", "this port stays closed; for TLS, write a mosquitto.conf"),
     ("ws_bind", "this port stays closed; for WebSocket, write a mosquitto.conf"),
@@ -59,6 +68,7 @@ const ADVICE: &[(&str, &str)] = &[
 #[derive(Deserialize)]
 struct NodeFile {
     server: Option<ServerTable>,
+    persistence: Option<PersistenceTable>,
     #[serde(default)]
     cluster: Vec<ClusterTable>,
 }
@@ -67,6 +77,16 @@ struct NodeFile {
 struct ServerTable {
     /// Where clients connect.
     bind: Option<SocketAddr>,
+}
+
+/// `[persistence]`. Its keys have the defaults that they have in VibeMQ.
+#[derive(Deserialize)]
+struct PersistenceTable {
+    #[serde(default = "yes")]
+    enabled: bool,
+    /// The folder of the store.
+    #[serde(default = "data_folder")]
+    path: String,
 }
 
 /// `[[cluster]]`: how this node joins the others.
@@ -85,8 +105,19 @@ struct ClusterTable {
     secret: Option<String>,
 }
 
+impl ClusterTable {
+    /// The node's name, if the file gives one.
+    fn name(&self) -> Option<String> {
+        self.id.as_ref().filter(|id| !id.is_empty()).map(|id| id.replace(['_', ' '], "-"))
+    }
+}
+
 fn yes() -> bool {
     true
+}
+
+fn data_folder() -> String {
+    "data".to_owned()
 }
 
 fn gossip_address() -> SocketAddr {
@@ -104,7 +135,7 @@ pub(crate) fn as_conf(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<(String, Vec<Mistake>), Mistake> {
     let text = &expand_variables(text, &variable);
-    let NodeFile { server, cluster } = toml_error::parse(file, text)?;
+    let NodeFile { server, persistence, cluster } = toml_error::parse(file, text)?;
     if server.is_none() && cluster.is_empty() {
         let help = "a node's TOML file has `[server]` or `[[cluster]]`";
         return Err(Mistake::of_file(file, "this is not the config file of a cluster node", help));
@@ -118,9 +149,11 @@ pub(crate) fn as_conf(
     let mut others = OtherKeys { file, text, warnings: Vec::new() };
     others.check_file()?;
     let node = cluster.into_iter().next().filter(|node| node.enabled);
-    let lines = conf_lines(server.and_then(|server| server.bind), node);
+    let store = store_lines(persistence, node.as_ref().and_then(ClusterTable::name));
+    let mut lines = conf_lines(server.and_then(|server| server.bind), node);
+    lines.extend(store);
     if lines.iter().any(|line| line.contains(char::is_control)) {
-        let what = "a value in `[[cluster]]` has a line break or another control character";
+        let what = "a value has a line break or another control character";
         return Err(Mistake::of_file(file, what, "remove the character"));
     }
     others.warnings.sort_by_key(|warning| warning.line);
@@ -140,10 +173,8 @@ fn conf_lines(bind: Option<SocketAddr>, node: Option<ClusterTable>) -> Vec<Strin
         lines.insert(0, listener(address));
     }
     lines.push(format!("cluster_listener {} {}", node.gossip_addr.port(), node.gossip_addr.ip()));
-    if let Some(id) = node.id
-        && !id.is_empty()
-    {
-        lines.push(format!("cluster_node {}", id.replace(['_', ' '], "-")));
+    if let Some(name) = node.name() {
+        lines.push(format!("cluster_node {name}"));
     }
     let seeds = node.seeds.join(" ");
     if !seeds.trim().is_empty() {
@@ -152,6 +183,17 @@ fn conf_lines(bind: Option<SocketAddr>, node: Option<ClusterTable>) -> Vec<Strin
     if let Some(secret) = node.secret {
         lines.push(format!("cluster_secret {secret}"));
     }
+    lines
+}
+
+/// The store is named after its node, so that several nodes can run in one folder.
+fn store_lines(persistence: Option<PersistenceTable>, node: Option<String>) -> Vec<String> {
+    let Some(PersistenceTable { enabled: true, path }) = persistence else { return Vec::new() };
+    let mut lines = vec!["persistence true".to_owned()];
+    if !path.is_empty() {
+        lines.push(format!("persistence_location {path}"));
+    }
+    lines.extend(node.map(|node| format!("persistence_file {node}.db")));
     lines
 }
 
@@ -189,6 +231,9 @@ impl OtherKeys<'_> {
         self.check_table(&root, "", FILE_KEYS)?;
         if let Some(server) = root.get("server").and_then(|server| server.get_ref().as_table()) {
             self.check_table(server, "server.", SERVER_KEYS)?;
+        }
+        if let Some(store) = root.get("persistence").and_then(|store| store.get_ref().as_table()) {
+            self.check_table(store, "persistence.", PERSISTENCE_KEYS)?;
         }
         let nodes = root.get("cluster").and_then(|nodes| nodes.get_ref().as_array());
         let mut nodes = nodes.into_iter().flatten();
@@ -326,6 +371,24 @@ mod tests {
         ] {
             let (conf, _) = read(text).expect(text);
             assert!(conf.lines().any(|found| found == line), "{text}: {conf}");
+        }
+    }
+
+    #[test]
+    fn a_node_with_the_section_persistence_saves() {
+        for (section, folder) in [
+            ("[persistence]\nenabled = true\npath = '/var/lib/a'", Some("/var/lib/a")),
+            ("[persistence]", Some("data")),
+            ("[persistence]\nenabled = false", None),
+            ("", None),
+        ] {
+            let text = format!("[[cluster]]\nnode_id = 'node_1'\n{section}");
+            let (conf, warnings) = read(&text).expect(section);
+            assert_eq!(warnings, []);
+            let conf = Config::parse("a.toml", &conf, "host").expect(section);
+            assert_eq!(conf.settings.persistence, folder.is_some(), "{section}");
+            assert_eq!(conf.persistence_location, folder.map(Into::into), "{section}");
+            assert!(folder.is_none() || conf.persistence_file == "node-1.db");
         }
     }
 
