@@ -35,7 +35,7 @@ kind: Service
 metadata:
   name: twinboard
 spec:
-  # A client comes back to the node that has its session.
+  # A client comes back to the same node, so that its session need not move.
   sessionAffinity: ClientIP
   sessionAffinityConfig:
     clientIP:

@@ -107,6 +107,68 @@ fn nodes_find_each_other_and_a_killed_one_gets_what_it_missed() {
 }
 
 #[test]
+fn a_session_moves_while_a_third_node_publishes() {
+    const MESSAGES: usize = 300;
+    let folder = tempfile::tempdir().expect("a folder");
+    let seed = free_port();
+    let mut nodes = [("node1", seed), ("node2", free_port()), ("node3", free_port())]
+        .map(|(name, port)| node(folder.path(), name, port, seed, "secret"));
+    nodes.iter_mut().for_each(Process::start);
+    for node in &nodes {
+        wait_for_log(node, "is connected; the remote broker", 2);
+    }
+    let mut subscriber = Client::new("subscriber", false);
+    subscriber.connect(nodes[0].address()).expect("node 1 runs");
+    subscriber.subscribe("jobs", QoS::ExactlyOnce).expect("node 1 runs");
+    let numbers: Vec<_> = (0..MESSAGES).map(|number| number.to_string()).collect();
+    let third_node = nodes[2].address();
+    let received = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut publisher = Client::new("publisher", true);
+            publisher.connect(third_node).expect("node 3 runs");
+            for number in &numbers {
+                publisher.publish("jobs", number, QoS::ExactlyOnce, false).expect("node 3 runs");
+                publisher.finish().expect("node 3 runs");
+            }
+        });
+        let mut received = Vec::new();
+        for node in [1, 0, 2, 1, 2, 0] {
+            assert!(subscriber.connect(nodes[node].address()).expect("it runs"), "a session");
+            received.extend(receive(&mut subscriber, MESSAGES / 6));
+        }
+        received
+    });
+    assert_eq!(received, numbers);
+    wait_for_log(&nodes[1], "the session of subscriber has moved here from node1", 1);
+}
+
+#[test]
+fn a_new_node_queues_for_a_stopped_one() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let seed = free_port();
+    let [mut first, mut stopped, mut new] =
+        [("node1", seed), ("node2", free_port()), ("node3", free_port())]
+            .map(|(name, port)| node(folder.path(), name, port, seed, "secret"));
+    first.start();
+    stopped.start();
+    wait_for_log(&stopped, "node2_from_node1 is connected", 1);
+    let mut subscriber = Client::new("subscriber", false);
+    subscriber.connect(stopped.address()).expect("node 2 runs");
+    subscriber.subscribe("jobs", QoS::AtLeastOnce).expect("node 2 runs");
+    wait_for_log(&first, "node1_from_node2 is connected", 1);
+    stopped.end(true);
+    new.start();
+    wait_for_log(&new, "node3_from_node1 is connected", 1);
+    let mut publisher = Client::new("publisher", true);
+    publisher.connect(new.address()).expect("node 3 runs");
+    publisher.publish("jobs", "1", QoS::AtLeastOnce, false).expect("node 3 runs");
+    publisher.finish().expect("node 3 runs");
+    stopped.start();
+    subscriber.connect(stopped.address()).expect("node 2 runs again");
+    assert_eq!(receive(&mut subscriber, 1), ["1"]);
+}
+
+#[test]
 fn a_node_with_another_secret_stays_alone() {
     let folder = tempfile::tempdir().expect("a folder");
     let seed = free_port();

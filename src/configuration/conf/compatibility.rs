@@ -65,7 +65,13 @@ const RUMQTTD: Abilities = Abilities {
 
 const NATS: Abilities = Abilities {
     name: "nats-server",
-    supported: &["cluster_listener", "cluster_node", "cluster_secret", "cluster_seeds"],
+    supported: &[
+        "cluster_listener",
+        "cluster_node",
+        "cluster_secret",
+        "cluster_seeds",
+        "cluster_share_sessions",
+    ],
     degraded: &[("sys_interval", "nats-server publishes nothing under $SYS")],
     ignored_limits: &[],
     no_bridge: Some("nats-server has no bridges to other MQTT brokers"),

@@ -5,14 +5,13 @@ use twinboard_configuration::files::folder::Folder;
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// the description, in what the script says, in listeners for clients from outside, or in the names of stores.
-pub(crate) const EQUIVALENT: [(&str, &str); 7] = [
+pub(crate) const EQUIVALENT: [(&str, &str); 6] = [
     ("ae58118f", "77c71ac2"),
     ("dfc690c9", "77c71ac2"),
     ("c203b44c", "77c71ac2"),
     ("a6cc1ae8", "77c71ac2"),
     ("7770ab1d", "6ca64b59"),
     ("c0ca0d7a", "9597053b"),
-    ("c234a9df", "e4b90780"),
 ];
 
 /// The files that a built-in scenario had before a change that gives another run.
@@ -28,6 +27,18 @@ const PRIMARY: (&str, &str) = ("primary.conf", include_str!("earlier/primary-bac
 const BACKUP: (&str, &str) = ("backup.conf", include_str!("earlier/primary-backup/backup.conf"));
 
 const EARLIER: &[Earlier] = &[
+    // The nodes did not ask each other for sessions.
+    Earlier {
+        scenario: "cluster",
+        digests: &["c234a9df", "e4b90780"],
+        files: &[
+            ("node1.conf", include_str!("earlier/cluster/node1.conf")),
+            ("node2.conf", include_str!("earlier/cluster/node2.conf")),
+            ("node3.conf", include_str!("earlier/cluster/node3.conf")),
+            ("node4.conf", include_str!("earlier/cluster/node4.conf")),
+            ("node5.conf", include_str!("earlier/cluster/node5.conf")),
+        ],
+    },
     // The gateway's own broker had no subscriber.
     Earlier {
         scenario: "gateway",

@@ -41,6 +41,8 @@ pub enum Cause {
     InMemory,
     /// A broker has discarded its queue for another node of its cluster.
     NodeRemoved,
+    /// A node has discarded the queue of a client that has got a new session at another node.
+    NotHandedOver,
     /// A broker has discarded messages that were queued before the run.
     StoredQueue,
     /// A standby has held messages of text clients, and has not taken over.
@@ -461,6 +463,7 @@ impl Cause {
                 | Self::DiskErased
                 | Self::InMemory
                 | Self::NodeRemoved
+                | Self::NotHandedOver
                 | Self::StoredQueue
                 | Self::WaitsForPartner
                 | Self::ClosedAgain
@@ -492,6 +495,7 @@ impl Cause {
                 | Self::DiskErased
                 | Self::InMemory
                 | Self::NodeRemoved
+                | Self::NotHandedOver
                 | Self::NoDisk
                 | Self::CutHandshake
         )
@@ -527,6 +531,7 @@ impl Cause {
             }
             Self::StoreFails => "give the broker a disk that has free space and can be written",
             Self::InMemory | Self::NoDisk => "write `persistence true` in its config file",
+            Self::NotHandedOver => "let the client reconnect to the same node while that is away",
             Self::SameId => "give each client an id of its own",
             Self::IdOfBuiltIn => {
                 "stop the built-in program if yours takes its place, or else give yours another id"

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::ids::ConnId;
 use super::storage::durable::MessageId;
 use crate::mqtt::{ClientId, Filter, PacketId, QoS, Topic};
-use crate::text::counted;
+use crate::text::{counted, joined};
 
 /// A decision or an observation of the broker. Events marked "Trace" occur several times for each
 /// message, and only if [`Settings::trace`](super::Settings::trace) is set.
@@ -25,6 +25,12 @@ pub enum Event {
     Disconnected { client: ClientId, reason: String },
     /// A session has expired.
     SessionExpired { client: ClientId },
+    /// Another node of the cluster has handed over the session of a client that connects here.
+    SessionMoved { client: ClientId, node: String, queued: usize },
+    /// A client gets a new session, although these nodes have not said whether they have its old one.
+    SessionUnreachable { client: ClientId, nodes: Vec<String> },
+    /// A session is discarded with its queue, because its client has got a new one at another node.
+    SessionLost { client: ClientId, node: String, queued: usize },
     /// Trace: a message was published, with its topic on this broker. The broker's statistics under
     /// `$SYS` are left out; only their delivery to subscribers is reported.
     Published {
@@ -114,6 +120,9 @@ impl Event {
             Self::Connected { client, .. }
             | Self::Disconnected { client, .. }
             | Self::SessionExpired { client }
+            | Self::SessionMoved { client, .. }
+            | Self::SessionUnreachable { client, .. }
+            | Self::SessionLost { client, .. }
             | Self::TakenOut { client, .. }
             | Self::Queued { client, .. }
             | Self::Sent { client, .. }
@@ -144,6 +153,9 @@ impl Event {
         if let Self::Connected { client, .. }
         | Self::Disconnected { client, .. }
         | Self::SessionExpired { client }
+        | Self::SessionMoved { client, .. }
+        | Self::SessionUnreachable { client, .. }
+        | Self::SessionLost { client, .. }
         | Self::TakenOut { client, .. }
         | Self::Queued { client, .. }
         | Self::Sent { client, .. }
@@ -238,6 +250,7 @@ pub enum DropReason {
 
 /// A sentence, such as "card1_monitor connected and resumes its session".
 impl fmt::Display for Event {
+    #[expect(clippy::too_many_lines, reason = "it is a table with one sentence for each event")]
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connected { client, session_present, clean_session, .. } => {
@@ -257,6 +270,24 @@ impl fmt::Display for Event {
             Self::Refused { client: None, reason } => write!(f, "refused a connection: {reason}"),
             Self::Disconnected { client, reason } => write!(f, "{client} disconnected: {reason}"),
             Self::SessionExpired { client } => write!(f, "the session of {client} has expired"),
+            Self::SessionMoved { client, node, queued } => {
+                let messages = counted(queued, "queued message");
+                write!(f, "the session of {client} has moved here from {node}, with {messages}")
+            }
+            Self::SessionUnreachable { client, nodes } => {
+                let nodes = joined(nodes, "and");
+                write!(
+                    f,
+                    "{client} gets a new session: {nodes} did not answer, and may have its old one"
+                )
+            }
+            Self::SessionLost { client, node, queued } => {
+                let messages = counted(queued, "queued message");
+                write!(
+                    f,
+                    "discarded the session of {client} with {messages}: it has a new one at {node}"
+                )
+            }
             Self::TooSlow { client } => {
                 write!(f, "{client} reads too slowly: publishers do not wait for it any more")
             }

@@ -48,7 +48,10 @@ pub use self::io::{BridgeCommand, BridgeNumber, ConnId, Input, Output};
 pub use self::monitoring::status::{self, Status};
 #[doc(hidden)]
 pub use self::monitoring::{
-    inventory, state_change::StateChange, sys_values::is_reserved_topic, topics,
+    inventory,
+    state_change::{MovedMessage, MovedSession, StateChange},
+    sys_values::is_reserved_topic,
+    topics,
 };
 pub use self::settings::differences::MosquittoVersion;
 pub use self::settings::transport::{self, Transport};
@@ -69,7 +72,8 @@ use hashbrown::HashMap;
 
 use self::backlog::list::Backlog;
 use self::bridges::bridge::Bridge;
-use self::bridges::cluster::{Interest, Joining};
+use self::bridges::cluster::{Interest, Joining, Presubscriptions};
+use self::bridges::cluster_handover::Handovers;
 use self::connections::blocked::Flow;
 use self::connections::connection::{Connection, PeerKind};
 use self::connections::mount_point;
@@ -109,9 +113,9 @@ fn is_handled_in_order(packet: &Packet) -> bool {
 /// A broker. The same inputs at the same times give the same outputs.
 #[derive(Debug, Clone, Default)]
 pub struct Broker {
-    /// The sessions that the broker has ended without an event. `None`, so that nothing is
-    /// collected, until the first call of `take_ended_sessions`.
-    ended_sessions: Option<Vec<ClientId>>,
+    /// The changes of sessions that no packet shows. `None`, so that nothing is collected, until
+    /// the first call of `take_state_changes`.
+    state_changes: Option<Vec<StateChange>>,
     settings: Arc<Settings>,
     options: CoreOptions,
     now: Duration,
@@ -160,6 +164,9 @@ pub struct Broker {
     interest: Interest,
     /// Set until this node has joined its cluster.
     joining: Option<Joining>,
+    /// The sessions that move between this node and others.
+    handovers: Handovers,
+    presubscriptions: Presubscriptions,
     /// Whether another machine has its whole state; `None` if it has no standby.
     pub has_standby: Option<bool>,
     /// See [`inventory::Inventory::discarded`].
@@ -401,6 +408,7 @@ impl Broker {
                         self.send_waiting(key);
                     }
                 }
+                Timer::Handover(conn) => self.arrival_timer_due(conn),
                 Timer::Granted(conn) => self.stop_awaiting_nodes(conn),
                 // This timer only wakes the broker: `finish_input` tries to join after each input.
                 Timer::Joined => {}

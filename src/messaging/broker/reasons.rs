@@ -51,6 +51,7 @@ reasons! {
         ProtocolLevel => "the protocol level is not supported",
         AuthenticationMethod => "no authentication method is known",
         ClusterSecret => "the node has another `cluster_secret`",
+        SessionElsewhere => "its session is at another node, and cannot be moved now",
         Login => "the user name or the password is not accepted",
         KeepAlive => "the keep-alive is over max_keepalive",
         StoreFails => "the store does not take anything",

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::Broker;
 use super::bridges::bridge::{Bridge, Link};
-use super::bridges::cluster::with_known_nodes;
+use super::bridges::cluster::{Presubscriptions, with_known_nodes};
 use super::event::Event;
 use super::ids::{BridgeNumber, SessionKey};
 use super::io::Output;
@@ -66,6 +66,7 @@ impl Broker {
             clients_return_until: now + CLIENTS_RETURN_WITHIN,
             has_peers: settings.cluster.is_some()
                 || settings.bridges.iter().any(|bridge| bridge.peer),
+            presubscriptions: Presubscriptions::new(stored),
             random: Random(seed),
             settings,
             options,
@@ -183,9 +184,11 @@ impl Broker {
             // Mosquitto does not save wills.
             session.set_will(None, &mut self.commits);
         }
+        // Other brokers may now send all that they have kept, so the queue gets more room. After a
+        // proper stop, a session that has an end may also be that of a client which was connected.
+        session.outgoing.awaits_backlog =
+            self.has_peers || self.settings.standby.is_some() && session.ends_at.is_none();
         if session.ends_at.is_none() {
-            // Other brokers may now send all that they have kept, so the queue gets more room.
-            session.outgoing.awaits_backlog = self.has_peers || self.settings.standby.is_some();
             let expiry = session.expiry;
             // The end of the session would publish the will, so the client gets time to return
             // first.

@@ -28,6 +28,8 @@ pub(crate) enum Timer {
     PendingRetained(ConnId),
     /// Whether a SUBACK waits for other nodes for too long.
     Granted(ConnId),
+    /// Whether a CONNECT waits for its session from another node for too long.
+    Handover(ConnId),
     /// Whether this node has joined its cluster.
     Joined,
     /// The next statistics under `$SYS`.

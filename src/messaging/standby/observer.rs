@@ -29,8 +29,7 @@ impl StateObserver {
             let copied = handed_over.filter(|_| !before.is_copied).map(StateChange::Copied);
             return copied.into_iter().chain([StateChange::Stopped]).collect();
         };
-        let mut changes: Vec<_> =
-            broker.take_ended_sessions().into_iter().map(StateChange::SessionEnded).collect();
+        let mut changes = broker.take_state_changes();
         if !before.is_serving {
             changes.push(StateChange::Restored(broker.inventory()));
         }

@@ -6,6 +6,7 @@
 //! cluster_secret TEXT              the same at all nodes
 //! cluster_seeds HOST[:PORT] …      nodes to ask first: they know the others
 //! cluster_listener PORT [ADDRESS]  where nodes find each other, over UDP; default: 7946
+//! cluster_share_sessions BOOL      whether sessions follow their clients; default: true
 //! ```
 //!
 //! The other nodes connect to the first `listener` of the file, whose address is also the default
@@ -35,6 +36,7 @@ pub struct Discovery {
 pub(super) struct ClusterOptions<'a> {
     node: Option<String>,
     secret: Option<String>,
+    shares_sessions: Option<bool>,
     seeds: Vec<Address>,
     listener: Option<Listener>,
     /// The first line with a cluster option. Mistakes of the cluster as a whole point to it.
@@ -55,6 +57,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
             options.node = Some(name.to_owned());
         }
         "cluster_secret" => options.secret = Some(line.value.to_owned()),
+        "cluster_share_sessions" => options.shares_sessions = Some(line.flag()),
         "cluster_seeds" => {
             for seed in line.words() {
                 if seed.contains(',') {
@@ -103,6 +106,7 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
     }
     reader.config.discovery = Some(Discovery { listener, seeds: options.seeds });
     reader.config.settings.cluster = Some(Cluster {
+        shares_sessions: options.shares_sessions.unwrap_or(true),
         node: options.node.unwrap_or_else(|| reader.host.to_owned()),
         secret: options.secret.unwrap_or_default(),
     });

@@ -26,13 +26,14 @@ use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::site::Image;
 
 /// With one of these options, other brokers connect to this one.
-const PARTNER_OPTIONS: [&str; 6] = [
+const PARTNER_OPTIONS: [&str; 7] = [
     "standby",
     "standby_of",
     "cluster_listener",
     "cluster_node",
     "cluster_secret",
     "cluster_seeds",
+    "cluster_share_sessions",
 ];
 
 /// The names of the loopback interface on Linux, and on macOS and BSD.

@@ -275,6 +275,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("cluster_node", Word).own(),
     broker("cluster_secret", Text).own().secret(),
     broker("cluster_seeds", Words("HOST[:PORT] …")).adds().own(),
+    broker("cluster_share_sessions", Flag).own(),
     broker("hold_text_clients", Flag).own(),
     broker("like_mosquitto", Choice(&["true", "false", "2.0", "2.1", "1", "0"])).own(),
     broker("max_subscriptions_per_client", INT).own(),

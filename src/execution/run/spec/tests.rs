@@ -262,7 +262,7 @@ fn only_released_runs_of_primary_backup_have_a_race_at_their_start() {
 /// digest stands for a run without one.
 const RELEASED_RUNS: [(&str, &[&str], u32); 10] = [
     ("backup-by-programs", &["fea51cbb", "c0ca0d7a", "9597053b", ""], 1_604_838_831),
-    ("cluster", &["c234a9df", ""], 505_842_792),
+    ("cluster", &["c234a9df", "e4b90780", ""], 505_842_792),
     ("counting", &["af626030", "7770ab1d", "6ca64b59", ""], 988_292_111),
     (
         "dual-board",

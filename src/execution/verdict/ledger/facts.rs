@@ -167,6 +167,15 @@ impl Ledger {
                 let broker = self.broker_of(&Endpoint::Board(board));
                 self.end_session(&SessionKey { broker, client }, false);
             }
+            StateChange::SessionLost(client) => {
+                let broker = Endpoint::Board(board);
+                self.lose_session_of_moved_client(&SessionKey { broker, client });
+            }
+            StateChange::SessionMoved(moved) => self.move_session(&Endpoint::Board(board), &moved),
+            StateChange::Presubscribed { client, filters } => {
+                let broker = Endpoint::Board(board);
+                self.presubscribe(&SessionKey { broker, client }, &filters, entry.number);
+            }
         }
     }
 

@@ -68,6 +68,8 @@ pub struct Message {
     pub number: Option<MessageId>,
     /// More numbers at the same broker, from bridge rules that change its topic.
     pub other_numbers: Vec<MessageId>,
+    /// Its numbers at the nodes of a cluster to which it has moved in the queue of a session.
+    pub moved_numbers: Vec<(MessageId, Endpoint)>,
     /// If it came over a bridge: the same message at the broker before.
     pub parent: Option<MessageKey>,
     /// The message that a client published, if this is a copy of it that a bridge brought.
@@ -189,6 +191,7 @@ impl Message {
             passed_on: 0,
             number: None,
             other_numbers: Vec::new(),
+            moved_numbers: Vec::new(),
             parent: None,
             original: None,
             visits: BTreeMap::new(),
@@ -196,6 +199,13 @@ impl Message {
             refused: None,
             deliveries,
         }
+    }
+
+    /// All numbers that a broker has given to it.
+    pub(super) fn numbers_at(&self, broker: &Endpoint) -> impl Iterator<Item = &MessageId> {
+        let own = self.number.iter().chain(&self.other_numbers);
+        let moved = self.moved_numbers.iter().filter(move |(_, node)| node == broker);
+        own.filter(move |_| self.broker == *broker).chain(moved.map(|(number, _)| number))
     }
 
     /// The session of its publisher at the same broker.
@@ -438,6 +448,19 @@ impl Messages {
         }
     }
 
+    /// Adds the number that a queued message got when its session moved to another node. Returns
+    /// the message.
+    pub(super) fn add_number_at(
+        &mut self,
+        (old_number, old_node): (MessageId, &Endpoint),
+        (number, new_node): (MessageId, &Endpoint),
+    ) -> Option<MessageKey> {
+        let key = self.key_by_number(old_node, old_number)?;
+        self.get_mut(key)?.moved_numbers.push((number, new_node.clone()));
+        self.numbers.insert((number, new_node.clone()), key);
+        Some(key)
+    }
+
     /// Forgets the numbers that belong to the same start of the broker as `next`. A broker that has
     /// lost its disk uses the numbers of an earlier start again.
     pub(super) fn forget_numbers_from(&mut self, broker: &Endpoint, next: MessageId) {
@@ -562,6 +585,9 @@ impl Messages {
         self.incomplete = true;
         for number in gone.number.iter().chain(&gone.other_numbers) {
             self.numbers.remove(&(*number, gone.broker.clone()));
+        }
+        for moved in &gone.moved_numbers {
+            self.numbers.remove(moved);
         }
         Some(gone)
     }

@@ -31,7 +31,11 @@ impl WaitingMachines {
         match change {
             StateChange::Restored(_) => self.serving.insert(board.clone(), at),
             StateChange::Stopped => self.serving.remove(board),
-            StateChange::Copied(_) | StateChange::SessionEnded(_) => return,
+            StateChange::Copied(_)
+            | StateChange::SessionEnded(_)
+            | StateChange::SessionLost(_)
+            | StateChange::SessionMoved(_)
+            | StateChange::Presubscribed { .. } => return,
         };
         self.refusing_since.remove(board);
     }

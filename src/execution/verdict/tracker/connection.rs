@@ -57,7 +57,7 @@ pub(crate) struct TrackedConnection {
     /// The handshakes of its session, from CONNACK until another connection asks for that session.
     pub(in crate::verdict) handshakes: Option<Handshakes>,
     /// The handshakes from before this CONNECT. CONNACK decides whether they are still valid.
-    earlier_handshakes: Option<Handshakes>,
+    pub(super) earlier_handshakes: Option<Handshakes>,
     /// Whether violations are reported. False once they could be false alarms, such as after an
     /// invalid packet or a gap in the trace.
     checks_rules: bool,

@@ -148,6 +148,25 @@ impl Tracker {
         }
     }
 
+    /// A node of a cluster has handed a session over to another one, at which its client awaits the
+    /// CONNACK. The handshakes count as unknown from here on.
+    pub(crate) fn move_session(&mut self, from: &SessionKey, to: &SessionKey) {
+        let subscriptions = self.subscriptions_of(from);
+        if let Some(handshakes) = self.handshakes_mut(from) {
+            *handshakes = None;
+        }
+        self.sessions.remove(from);
+        if let Some(has_subscribed) = self.known_clients.get(from).copied() {
+            *self.known_clients.entry(Arc::new(to.clone())).or_default() |= has_subscribed;
+        }
+        for connection in self.connections.values_mut() {
+            if *connection.session == *to && connection.connack.is_none() {
+                connection.earlier_subscriptions = Arc::clone(&subscriptions);
+                connection.earlier_handshakes = None;
+            }
+        }
+    }
+
     pub(crate) fn connection(&self, number: u64) -> Option<&TrackedConnection> {
         self.connections.get(&number)
     }

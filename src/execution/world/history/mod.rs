@@ -420,6 +420,7 @@ fn is_problem(event: &BrokerEvent) -> bool {
         }
         BrokerEvent::Refused { .. }
         | BrokerEvent::SessionExpired { .. }
+        | BrokerEvent::SessionLost { .. }
         | BrokerEvent::TooSlow { .. }
         | BrokerEvent::RemoteForgot { .. }
         | BrokerEvent::SubscriptionRefused { .. }

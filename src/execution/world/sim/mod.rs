@@ -37,6 +37,8 @@ pub mod client;
 #[cfg(all(test, feature = "live"))]
 mod client_agreement_tests;
 mod clients;
+#[cfg(test)]
+mod cluster_tests;
 mod connections;
 pub mod disk;
 mod latency;

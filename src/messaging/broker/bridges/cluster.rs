@@ -10,23 +10,30 @@
 //! clients, and to `$retained/#`: all retained messages. A shared subscription is also one at the
 //! other nodes, with an identifier: messages with it are for one member of the group.
 //!
+//! A persistent session follows its client to another node by a
+//! [handover](super::cluster_handover).
+//!
 //! This module does not know how nodes find each other: [`Input::Node`](crate::broker::Input::Node) names
 //! them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::broker::ids::ConnId;
 use crate::broker::settings::address::Address;
 use crate::broker::settings::{BridgeSettings, Cluster, Restart, Settings};
-use crate::broker::storage::durable::{SessionKind, StoredState};
+use crate::broker::storage::durable::{Digest, SessionKind, StoredState};
 use crate::mqtt::packet::{Connect, ProtocolLevel};
-use crate::mqtt::{BridgeRule, ClientId, Direction, Filter, Message, Packet, QoS, Topic};
+use crate::mqtt::{
+    BridgeRule, ClientId, Direction, Filter, Message, Packet, Properties, Property, QoS, Topic,
+};
 
 /// All retained messages, as a filter of nodes.
 const RETAINED: &str = "$retained/#";
 /// A node publishes here that a client has connected: the time in microseconds, and the client id.
 pub(super) const CONNECTED: &str = "$cluster/connected";
+/// The user property of such a notice if the client has asked to continue its session.
+pub(super) const WANTED_SESSION: Property = Property::UserProperty("twinboard-resumes", "true");
 
 /// With more filters than this, a node subscribes to everything.
 const MAX_FILTERS: usize = 1_000;
@@ -207,11 +214,51 @@ pub(in crate::broker) fn is_for_notices(filter: &Filter) -> bool {
     filter.as_str() == CONNECTED
 }
 
+/// Whether a filter is not repeated at the other nodes, because its topics begin with `$`.
+pub(super) fn stays_at_its_node(filter: &Filter) -> bool {
+    filter.levels().next().is_some_and(|first| first.starts_with('$'))
+}
+
+/// The identifier of a shared subscription that one node has
+/// [made for another](super::cluster_presubscribe). Both can compute it, and it is above those that
+/// a node chooses itself.
+pub(super) fn presubscribed_identifier(filter: &Filter) -> u32 {
+    const FIRST: u32 = 1 << 27;
+    let Digest(digest) = Digest::of_lines([filter.as_str().to_owned()]);
+    FIRST + u32::try_from(digest % u64::from(FIRST)).expect("the remainder is below `FIRST`")
+}
+
+/// Tells whether another node may have [presubscribed](super::cluster_presubscribe) this one. That
+/// matters to a node that has started with sessions of clients.
+#[derive(Debug, Clone, Default)]
+pub struct Presubscriptions {
+    has_restored_clients: bool,
+    /// The bridges whose nodes have left. What such a node still has is an old session.
+    pub(super) left: BTreeSet<usize>,
+}
+
+impl Presubscriptions {
+    pub(in crate::broker) fn new(stored: &StoredState) -> Self {
+        let mut sessions = stored.sessions.values();
+        let has_restored_clients = sessions.any(|session| session.kind == SessionKind::Client);
+        Self { has_restored_clients, left: BTreeSet::new() }
+    }
+
+    pub(super) fn are_possible(&self, bridge: usize) -> bool {
+        self.has_restored_clients && !self.left.contains(&bridge)
+    }
+}
+
 /// The notice that a client has connected.
-pub(super) fn connected(client: &ClientId, at: Duration) -> Message {
+pub(super) fn connected(client: &ClientId, at: Duration, wanted_session: bool) -> Message {
     let topic = Topic::parse(CONNECTED).expect("a valid topic");
     // With QoS 0 none waits for a node that is away: it gets those of all clients when it is back.
-    Message::new(topic, format!("{} {client}", at.as_micros()), QoS::AtMostOnce, false)
+    let mut notice =
+        Message::new(topic, format!("{} {client}", at.as_micros()), QoS::AtMostOnce, false);
+    if wanted_session {
+        notice.properties = Properties::of(&[WANTED_SESSION]);
+    }
+    notice
 }
 
 /// Turns a node's filter `$retained/REST` into the ordinary filter `REST`; `None` for any other

@@ -10,16 +10,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::bridge::Link;
-use super::cluster::{CONNECTED, Changes, Joining, KEEP_SESSION_S, bridge_name, connected};
+use super::cluster::{
+    CONNECTED, Changes, Joining, KEEP_SESSION_S, WANTED_SESSION, bridge_name, connected,
+    presubscribed_identifier, stays_at_its_node,
+};
 use super::peer;
 use crate::broker::Broker;
+use crate::broker::event::Event;
 use crate::broker::ids::{BridgeNumber, ConnId, SessionKey};
 use crate::broker::io::{BridgeCommand, Output};
+use crate::broker::monitoring::state_change::StateChange;
 use crate::broker::routing::route::Publisher;
 use crate::broker::routing::subscribers::Subscriber;
 use crate::broker::sessions::session::Session;
 use crate::broker::settings::address::Address;
-use crate::broker::storage::durable::{Expiry, Subscription};
+use crate::broker::storage::durable::{Expiry, Stage, Subscription};
 use crate::broker::timers::Timer;
 use crate::mqtt::packet::{Notice, Publish, RetainHandling, Subscribe, SubscribeOptions};
 use crate::mqtt::{ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Reason};
@@ -150,6 +155,18 @@ impl Broker {
         let key = self.bridges[bridge.0].session;
         self.sessions[key].forget_received(&mut self.commits);
         self.forget_granted(key);
+        self.presubscriptions.left.insert(bridge.0);
+    }
+
+    /// Whether the bridge to another node asks for a clean start. It does if it remembers no
+    /// subscriptions, because it would not know what an earlier session sends; but not if the other
+    /// node may have queued messages for this one before they met.
+    pub(super) fn starts_anew_at_node(&self, bridge: BridgeNumber) -> bool {
+        let key = self.bridges[bridge.0].session;
+        let may_have_queue = self.shares_sessions() && self.presubscriptions.are_possible(bridge.0);
+        self.is_bridge_to_node(key)
+            && self.sessions[key].subscriptions.is_empty()
+            && !may_have_queue
     }
 
     /// Ends the session of a node whose process has ended, if it had no store: nothing must be kept for it.
@@ -212,7 +229,22 @@ impl Broker {
     fn is_of_interest(&self, filter: &Filter, session: SessionKey) -> bool {
         self.settings.cluster.is_some()
             && !self.sessions[session].outgoing.for_peer
-            && !filter.levels().next().is_some_and(|first| first.starts_with('$'))
+            && !stays_at_its_node(filter)
+    }
+
+    /// Subscribes at the other nodes for a session that is about to arrive.
+    pub(super) fn subscribe_in_advance(&mut self, filters: &[Filter]) {
+        for filter in filters.iter().filter(|filter| !stays_at_its_node(filter)) {
+            let changes = self.interest.add(filter);
+            self.ask_nodes(&changes);
+        }
+    }
+
+    pub(super) fn end_advance_subscriptions(&mut self, filters: &[Filter]) {
+        for filter in filters.iter().filter(|filter| !stays_at_its_node(filter)) {
+            let changes = self.interest.remove(filter, 1);
+            self.ask_nodes(&changes);
+        }
     }
 
     /// Changes this node's subscriptions at each connected node.
@@ -342,6 +374,7 @@ impl Broker {
             }
         }
         self.send_held();
+        self.advance_subscribing_arrivals();
     }
 
     /// Sends a client's SUBACK after [`GRANT_TIMEOUT`], even if some nodes have not answered.
@@ -356,6 +389,7 @@ impl Broker {
     pub(in crate::broker) fn adjust_recipients_for_nodes(
         &mut self,
         message: &Message,
+        origin: Option<&Publisher>,
         found: &mut crate::broker::routing::route::Recipients,
     ) {
         if message.retain
@@ -365,6 +399,10 @@ impl Broker {
             let subscribers = subscribers.single().iter();
             let is_node = |to: &&Subscriber| self.sessions[to.session].outgoing.for_peer;
             found.extend(subscribers.filter(is_node).copied());
+        }
+        // A client must not end the sessions of others with a notice of its own.
+        if origin.is_some() && message.topic.as_str() == CONNECTED {
+            found.retain(|to| !self.sessions[to.session].outgoing.for_peer);
         }
         let mut nodes: Vec<SessionKey> = Vec::new();
         found.retain(|Subscriber { session, options, rule }| {
@@ -392,22 +430,31 @@ impl Broker {
         origin: &Publisher,
     ) -> bool {
         let Some(identifier) = publish.properties.subscription_identifier() else { return false };
-        let group = self
+        let granted = self
             .granted_by_node(bridge)
-            .find(|(_, options)| options.identifier == Some(identifier))
-            .map(|(filter, _)| filter.clone());
+            .find(|(_, options)| options.identifier == Some(identifier));
+        let presubscribed = || {
+            let mut filters = self.interest.subscribers.keys();
+            filters.find(|it| it.group().is_some() && presubscribed_identifier(it) == identifier)
+        };
+        let group = granted.map(|(filter, _)| filter).or_else(presubscribed).cloned();
         let numbered = self.assign_id(message.clone());
         self.emit_published(&numbered, Some(origin));
-        if let Some(filter) = group {
-            self.deliver_to_group(&filter, &numbered, false);
+        if let Some(filter) = group
+            && !self.deliver_to_group(&filter, &numbered, false)
+            && self.shares_sessions()
+        {
+            // The member has moved to another node, or has not arrived here yet.
+            self.deliver_to_group(&filter, &numbered, true);
         }
         true
     }
 
     /// Tells the other nodes that a client has connected here.
-    pub(in crate::broker) fn announce_client(&mut self, client: &ClientId) {
+    pub(in crate::broker) fn announce_client(&mut self, client: &ClientId, clean_start: bool) {
         if self.settings.cluster.is_some() {
-            self.publish_message(connected(client, self.now), None);
+            let wanted_session = self.shares_sessions() && !clean_start;
+            self.publish_message(connected(client, self.now, wanted_session), None);
         }
     }
 
@@ -421,7 +468,10 @@ impl Broker {
             session.conn.is_some() && session.bridge.is_none() && !session.outgoing.for_peer
         };
         let clients = self.sessions.iter().filter(is_client);
-        let clients = clients.map(|session| connected(&session.client, session.connected_at));
+        let clients = clients.map(|session| {
+            let wanted_session = self.shares_sessions() && session.persistent;
+            connected(&session.client, session.connected_at, wanted_session)
+        });
         for message in clients.collect::<Vec<_>>() {
             let numbered = self.assign_id(message);
             self.emit_published(&numbered, None);
@@ -429,22 +479,37 @@ impl Broker {
         }
     }
 
-    /// Handles the notice that a client has connected at another node. Returns whether the message
-    /// is one.
-    pub(super) fn client_announced(&mut self, publish: &Publish) -> bool {
-        if publish.topic.as_str() != CONNECTED {
-            return false;
-        }
+    /// Handles the notice that a client has connected at `node`.
+    pub(super) fn client_announced(&mut self, node: &str, publish: &Publish) {
         let text = std::str::from_utf8(&publish.payload).ok().and_then(|text| text.split_once(' '));
-        if let Some((time_us, client)) = text
-            && let Ok(since) = time_us.parse().map(Duration::from_micros)
-            && let Some(key) = self.sessions.find(&ClientId::new(client))
+        let Some((time_us, client)) = text else { return };
+        let client = ClientId::new(client);
+        // During a handover, the notice can overtake the word that the session is saved.
+        if let Ok(since) = time_us.parse().map(Duration::from_micros)
+            && let Some(key) = self.sessions.find(&client)
             && self.sessions[key].bridge.is_none()
             && self.sessions[key].connected_at < since
+            && !self.sessions[key].closing
+            && !self.awaits_saved(&client)
         {
+            if publish.properties.iter().any(|property| property == WANTED_SESSION)
+                && self.movable_session(&client).is_some()
+            {
+                self.report_lost_session(key, node);
+            }
             self.end_moved_session(key);
         }
-        true
+    }
+
+    /// Logs and counts what a client loses that has got a new session at `node`.
+    fn report_lost_session(&mut self, key: SessionKey, node: &str) {
+        let session = &self.sessions[key];
+        let items = session.outgoing.items();
+        let queued = items.filter(|item| !matches!(item.stage, Stage::Released(_))).count();
+        let client = session.client.clone();
+        self.counters.dropped += queued as u64;
+        self.note_state_change(StateChange::SessionLost(client.clone()));
+        self.emit_event(Event::SessionLost { client, node: node.to_owned(), queued });
     }
 
     /// Ends the session of a client that has a newer one at another node. If it came back later, it would get what waits
@@ -456,23 +521,27 @@ impl Broker {
             let text = "the client has connected at another node";
             self.note_ended_session(key);
             self.close_with_reason(conn, Reason::SessionTakenOver, text);
-        } else if !session.closing {
+        } else {
             session.set_will(None, &mut self.commits);
             self.note_ended_session(key);
             self.end_session(key);
         }
     }
 
-    /// Remembers a session for `take_ended_sessions`.
     pub(in crate::broker) fn note_ended_session(&mut self, key: SessionKey) {
-        if let Some(ended) = &mut self.ended_sessions {
-            ended.push(self.sessions[key].client.clone());
+        self.note_state_change(StateChange::SessionEnded(self.sessions[key].client.clone()));
+    }
+
+    /// Remembers a change for `take_state_changes`.
+    pub(super) fn note_state_change(&mut self, change: StateChange) {
+        if let Some(changes) = &mut self.state_changes {
+            changes.push(change);
         }
     }
 
-    /// The sessions that have ended since the last call, because their clients have moved, their nodes have left, or their
-    /// bridges did not know of them.
-    pub(crate) fn take_ended_sessions(&mut self) -> Vec<ClientId> {
-        self.ended_sessions.replace(Vec::new()).unwrap_or_default()
+    /// The sessions that have begun, moved or ended without a packet since the last call.
+    pub(crate) fn take_state_changes(&mut self) -> Vec<StateChange> {
+        self.report_arrived_sessions();
+        self.state_changes.replace(Vec::new()).unwrap_or_default()
     }
 }

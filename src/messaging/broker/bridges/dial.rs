@@ -148,10 +148,6 @@ impl Broker {
         let keep_alive_s = settings.keepalive_interval.as_secs();
         let level = self.bridge_level(bridge);
         let v5 = level == ProtocolLevel::V5;
-        let key = self.bridges[bridge.0].session;
-        // A node of a cluster that remembers no subscriptions asks for a clean start: it would not
-        // know what an earlier remote session sends.
-        let is_new = self.is_bridge_to_node(key) && self.sessions[key].subscriptions.is_empty();
         let will = if notifies {
             let message = self.notification(bridge, false, QoS::AtLeastOnce);
             let is_retained =
@@ -165,7 +161,7 @@ impl Broker {
             // MQTT 5 has subscription options instead of the bridge bit.
             bridge: !v5 && settings.try_private && self.bridges[bridge.0].accepts_bridge_bit,
             client_id: settings.remote_clientid.clone(),
-            clean_start: settings.cleansession || is_new,
+            clean_start: settings.cleansession || self.starts_anew_at_node(bridge),
             keep_alive_s: u16::try_from(keep_alive_s).unwrap_or(u16::MAX),
             will: will.map(Will::from),
             username: settings.remote_username.clone(),

@@ -154,7 +154,7 @@ impl Broker {
     ) {
         let key = self.bridges[bridge.0].session;
         let is_node = self.is_bridge_to_node(key);
-        if is_node && self.client_announced(publish) {
+        if is_node && self.control_received(bridge, publish) {
             return;
         }
         let Some(LocalForm { topic, qos, packet }) = local else { return };

@@ -4,7 +4,13 @@
 
 pub(super) mod bridge;
 pub mod cluster;
+mod cluster_arrival;
+mod cluster_control;
+mod cluster_departure;
+pub(super) mod cluster_handover;
+mod cluster_links;
 mod cluster_nodes;
+mod cluster_presubscribe;
 pub(super) mod dial;
 mod forward;
 pub(super) mod link;

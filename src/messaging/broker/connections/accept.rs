@@ -75,6 +75,7 @@ impl Broker {
 
     /// Handles the first packet of a connection, which must be CONNECT. [MQTT-3.1.0-1]
     pub(in crate::broker) fn first_packet(&mut self, conn: ConnId, packet: Packet) {
+        let Some(packet) = self.hold_for_arrival(conn, packet) else { return };
         let Packet::Connect(mut connect) = packet else {
             return self.close(conn, "the first packet is not CONNECT");
         };
@@ -96,6 +97,9 @@ impl Broker {
                 self.close_previous_connection(&client, connect.clean_start);
                 // The CONNECT waits while packets of the client's last connection are unhandled.
                 match self.closing_session(&client) {
+                    None if self.needs_handover(&client, &connect) => {
+                        self.begin_arrival(conn, &client, *connect);
+                    }
                     None => self.connect(conn, &client, &connect),
                     session => self.block(conn, Packet::Connect(connect), session),
                 }
@@ -107,7 +111,7 @@ impl Broker {
     }
 
     /// Closes a connection after CONNECT. Without an `answer`, the client gets none.
-    fn refuse_connect(
+    pub(in crate::broker) fn refuse_connect(
         &mut self,
         conn: ConnId,
         connect: &Connect,
@@ -219,7 +223,10 @@ impl Broker {
     }
 
     /// Checks `global_max_clients`. A client with an existing session needs no new place.
-    fn check_client_limit(&self, has_session: bool) -> Result<(), (Reason, Refusal)> {
+    pub(in crate::broker) fn check_client_limit(
+        &self,
+        has_session: bool,
+    ) -> Result<(), (Reason, Refusal)> {
         let limit = self.settings.limits.global_max_clients;
         if !has_session && limit.is_some_and(|limit| self.clients() >= limit) {
             return Err((Reason::ServerBusy, Refusal::MaxClients));
@@ -246,7 +253,7 @@ impl Broker {
     }
 
     /// Closes the connection that has this client id so far. [MQTT-3.1.4-3]
-    fn close_previous_connection(&mut self, client: &ClientId, clean: bool) {
+    pub(in crate::broker) fn close_previous_connection(&mut self, client: &ClientId, clean: bool) {
         let Some(key) = self.sessions.find(client) else { return };
         let session = &mut self.sessions[key];
         let is_delayed = session.will.as_ref().is_some_and(|will| will.stored.delay_s > 0);
@@ -262,7 +269,13 @@ impl Broker {
     }
 
     /// Accepts a checked CONNECT: opens the session, answers with CONNACK, and sends what waits for the client.
-    fn connect(&mut self, conn: ConnId, client: &ClientId, connect: &Connect) {
+    pub(in crate::broker) fn connect(
+        &mut self,
+        conn: ConnId,
+        client: &ClientId,
+        connect: &Connect,
+    ) {
+        self.forget_departure(client);
         let expiry = self.limit_expiry(expiry_of(connect));
         let records_before = self.commits.waiting();
         let is_peer = connect.level == ProtocolLevel::V5 && peer::is_peer(&connect.properties);
@@ -306,7 +319,7 @@ impl Broker {
             clean_session,
         });
         if !is_peer && !connect.client_id.as_str().is_empty() {
-            self.announce_client(client);
+            self.announce_client(client, connect.clean_start);
         }
         let mut properties = self.connack_properties(conn, connect, client, expiry);
         let max_packet_size = self.connections[&conn].max_packet_size;
@@ -324,6 +337,7 @@ impl Broker {
         // refused even while the store fails.
         let after_commit = session_present || self.commits.waiting() != records_before;
         self.send(conn, Packet::ConnAck(answer), after_commit);
+        self.brief_node(key);
         let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         outgoing.resume(Accepts::of(&connect.properties), &mut commits);
         self.send_waiting(key);

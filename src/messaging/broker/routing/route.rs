@@ -100,8 +100,23 @@ impl Broker {
         numbered: &NumberedMessage,
         origin: Option<&Publisher>,
     ) -> bool {
+        if self.has_peers {
+            self.note_for_departures(numbered, origin);
+            self.collect_for_arrivals(numbered, origin);
+        }
         let found = self.subscribers_of(numbered, origin);
         let has_subscribers = !found.is_empty();
+        self.deliver_copies(found, numbered);
+        has_subscribers
+    }
+
+    /// Delivers a message by these subscriptions.
+    #[inline]
+    pub(in crate::broker) fn deliver_copies(
+        &mut self,
+        found: Recipients,
+        numbered: &NumberedMessage,
+    ) {
         if found.len() < 2 || self.settings.limits.allow_duplicate_messages {
             for subscriber in found {
                 let ids = subscriber.options.identifier.into_iter().collect();
@@ -114,7 +129,6 @@ impl Broker {
                 self.deliver_copy(subscriber, numbered, ids);
             }
         }
-        has_subscribers
     }
 
     /// Whether `allow_duplicate_messages false` is without effect. [mosquitto 2.1.2, `src/database.c`]
@@ -217,7 +231,7 @@ impl Broker {
         let publisher = origin.map(|publisher| publisher.session);
         found.retain(|copy| !copy.options.no_local || publisher != Some(copy.session));
         if self.has_peers {
-            self.adjust_recipients_for_nodes(message, &mut found);
+            self.adjust_recipients_for_nodes(message, origin, &mut found);
             found.retain(|copy| !self.is_between_peers(origin, copy.session));
         }
         found

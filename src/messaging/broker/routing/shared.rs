@@ -12,22 +12,22 @@ use crate::mqtt::{Filter, QoS};
 
 impl Broker {
     /// Gives a message to the next member in the group of a shared subscription.
-    /// `with_nodes` says whether members at other nodes may get it.
+    /// `with_nodes` says whether members at other nodes may get it. Returns whether there is a member.
     pub(in crate::broker) fn deliver_to_group(
         &mut self,
         filter: &Filter,
         numbered: &NumberedMessage,
         with_nodes: bool,
-    ) {
+    ) -> bool {
         let group = filter.group().unwrap_or_default();
         let subscribers = self.subscribers.get_mut(filter.levels());
         let members = subscribers.and_then(|subscribers| subscribers.rotate_group(group));
-        let Some(mut members) = members else { return };
+        let Some(mut members) = members else { return false };
         members.retain(|member| with_nodes || !self.sessions[member.session].outgoing.for_peer);
-        if let Some(member) = self.pick_member(&members, numbered.message.qos) {
-            let ids = member.options.identifier.into_iter().collect();
-            self.deliver_copy(member, numbered, ids);
-        }
+        let Some(member) = self.pick_member(&members, numbered.message.qos) else { return false };
+        let ids = member.options.identifier.into_iter().collect();
+        self.deliver_copy(member, numbered, ids);
+        true
     }
 
     /// The group member that gets a message: one that can take it now, else one whose session can

@@ -164,7 +164,12 @@ impl Broker {
     }
 
     /// Adds a subscription, or gives an existing one the new options. [MQTT-3.8.4-3]
-    fn add_subscription(&mut self, filter: &Filter, key: SessionKey, options: Subscription) {
+    pub(in crate::broker) fn add_subscription(
+        &mut self,
+        filter: &Filter,
+        key: SessionKey,
+        options: Subscription,
+    ) {
         let previous = self.sessions[key].subscriptions.insert(filter.clone(), options);
         if previous != Some(options) {
             self.add_subscriber(filter, key, 0, options);

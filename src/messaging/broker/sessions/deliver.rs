@@ -260,7 +260,7 @@ impl Broker {
 
     /// Whether the PUBLISH would be small enough to be sent. A bridge's prefix can make it larger
     /// than MQTT allows. [MQTT-3.1.2-25]
-    fn fits_packet_size(
+    pub(in crate::broker) fn fits_packet_size(
         &self,
         conn: Option<ConnId>,
         numbered: &NumberedMessage,

@@ -97,6 +97,7 @@ impl Broker {
     /// Removes a session and everything in it. A will that is not published yet is published first.
     /// [MQTT-3.1.2-8]
     pub(in crate::broker) fn end_session(&mut self, key: SessionKey) {
+        self.forget_departure(&self.sessions[key].client.clone());
         let filters: Vec<_> = self.sessions[key].subscriptions.keys().cloned().collect();
         for filter in &filters {
             self.remove_subscriber(filter, key);

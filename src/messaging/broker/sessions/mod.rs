@@ -11,3 +11,4 @@ pub(super) mod pending_delivery;
 pub(super) mod queue;
 pub(super) mod session;
 pub(super) mod table;
+mod transfer;

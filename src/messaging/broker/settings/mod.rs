@@ -90,8 +90,11 @@ impl Default for Autosave {
 }
 
 /// A broker's place in a cluster (not in mosquitto). See `cluster.rs`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cluster {
+    /// `cluster_share_sessions`: whether this node fetches the sessions of its clients from other
+    /// nodes, and tells new nodes of stopped ones.
+    pub shares_sessions: bool,
     /// `cluster_node`: the name of this node.
     pub node: String,
     /// `cluster_secret`: the same at all nodes. It is also their MQTT password.

@@ -254,7 +254,11 @@ fn a_reloaded_list() {
 #[test]
 fn nodes_of_a_cluster() {
     let cluster = |secret: &str| {
-        Some(crate::broker::Cluster { node: "one".to_owned(), secret: secret.to_owned() })
+        Some(crate::broker::Cluster {
+            node: "one".to_owned(),
+            secret: secret.to_owned(),
+            shares_sessions: true,
+        })
     };
     for (secret, password, accepted) in
         [("s", "s", true), ("s", "x", false), ("", "", false), ("", "x", false)]

@@ -172,6 +172,8 @@ fn log_type(event: &Event) -> LogType {
         Event::Unsubscribed { .. } => LogType::Unsubscribe,
         Event::TooSlow { .. }
         | Event::Dropped { .. }
+        | Event::SessionUnreachable { .. }
+        | Event::SessionLost { .. }
         | Event::RemoteForgot { .. }
         | Event::SubscriptionRefused { .. } => LogType::Warning,
         Event::StoreFails { .. } => LogType::Error,
@@ -181,6 +183,7 @@ fn log_type(event: &Event) -> LogType {
         | Event::Disconnected { .. }
         | Event::Refused { .. }
         | Event::SessionExpired { .. }
+        | Event::SessionMoved { .. }
         | Event::BridgeDials { .. }
         | Event::BridgeUp { .. }
         | Event::BridgeDown { .. } => LogType::Notice,

@@ -120,14 +120,18 @@ fn broker_text(event: &broker::Event) -> (String, Level) {
         | E::Unsubscribed { .. }
         | E::Committed { .. }
         | E::BridgeDials { .. } => Level::Normal,
-        E::Connected { .. } | E::BridgeUp { .. } | E::StoreWorks => Level::Good,
+        E::Connected { .. } | E::SessionMoved { .. } | E::BridgeUp { .. } | E::StoreWorks => {
+            Level::Good
+        }
         E::Disconnected { .. }
         | E::SessionExpired { .. }
+        | E::SessionUnreachable { .. }
         | E::RemoteForgot { .. }
         | E::Standby { .. }
         | E::TooSlow { .. }
         | E::Dropped { reason: DropReason::Away, .. } => Level::Warn,
         E::Refused { .. }
+        | E::SessionLost { .. }
         | E::Dropped { .. }
         | E::BridgeDown { .. }
         | E::SubscriptionRefused { .. }

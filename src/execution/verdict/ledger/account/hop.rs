@@ -38,8 +38,9 @@ impl<'a> Hop<'a> {
         to: &'a Receiver<'a>,
     ) -> Self {
         let ledger = search.ledger;
-        let session = ledger.find_session(to.session);
         let delivery = message.delivery_to(&to.session.client);
+        // In a cluster, the delivery may have moved to another node with its session.
+        let session = ledger.find_session(delivery.map_or(to.session, |delivery| &delivery.to));
         Self { search, ledger, record, message, to, session, delivery }
     }
 

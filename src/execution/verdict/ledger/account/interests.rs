@@ -256,6 +256,16 @@ impl Ledger {
         }
     }
 
+    /// Follows a session that has moved to another node of a cluster.
+    pub(in crate::verdict::ledger) fn subscriber_moved(
+        &mut self,
+        from: &SessionKey,
+        to: &SessionKey,
+    ) {
+        self.book.subscribers.move_session(from, to);
+        self.book.reaches.invalidate();
+    }
+
     /// Follows the end of a session, before the ledger forgets it.
     pub(in crate::verdict::ledger) fn subscriber_left(&mut self, session: &SessionKey) {
         let subscribers = &self.book.subscribers;

@@ -186,6 +186,12 @@ impl<'a> Search<'a> {
         stops.extend(
             reach.stops.iter().position(|at| at.broker == present.broker && at.topic == item.topic),
         );
+        // Its session may also have taken the message along from a node between these two.
+        for message in record.messages.iter().filter_map(|key| self.ledger.messages.get(*key)) {
+            if !message.moved_numbers.is_empty() && message.delivery_to(&present.client).is_some() {
+                stops.extend(reach.stops.iter().position(|at| at.broker == message.broker));
+            }
+        }
         stops.retain(|stop| reach.stops[*stop].topic == item.topic);
         stops.dedup();
         // Only another attempt leads to this subscriber.

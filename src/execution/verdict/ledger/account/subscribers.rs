@@ -184,6 +184,20 @@ impl Subscribers {
         subscriber.login = Some(Login::of(connection));
     }
 
+    /// Lets the subscribers of one session have another one.
+    pub(super) fn move_session(&mut self, from: &SessionKey, to: &SessionKey) {
+        for (id, subscriber) in self.all.iter_mut().filter(|(_, it)| it.account.session == *from) {
+            subscriber.account.session = to.clone();
+            if self.by_identity.get(&subscriber.identity) == Some(id)
+                && matches!(subscriber.identity, Identity::Session(_))
+            {
+                self.by_identity.remove(&subscriber.identity);
+                subscriber.identity = Identity::Session(to.clone());
+                self.by_identity.insert(subscriber.identity.clone(), *id);
+            }
+        }
+    }
+
     pub(super) fn add_filter(&mut self, id: SubscriberId, filter: &Filter, no_local: bool) {
         let Some(subscriber) = self.all.get_mut(&id) else { return };
         if subscriber.filters.insert(filter.clone(), no_local).is_none() {

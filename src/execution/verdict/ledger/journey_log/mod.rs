@@ -219,7 +219,7 @@ impl JourneyLog {
         self.record_of(message).is_some_and(|it| it.refusals_by_closing.contains_key(&message))
     }
 
-    fn record_of(&self, message: MessageKey) -> Option<&JourneyRecord> {
+    pub(super) fn record_of(&self, message: MessageKey) -> Option<&JourneyRecord> {
         self.records.get(self.of_message.get(message.0)?.0).map(Arc::as_ref)
     }
 
@@ -294,6 +294,17 @@ impl RecordedJourneys {
             if self.log.records.get(key.0).is_some_and(|record| record.messages.is_empty()) {
                 self.log.records.remove(key.0);
             }
+        }
+    }
+
+    /// Notes the number that a queued will message got when its session moved to another node.
+    pub(super) fn move_will(
+        &mut self,
+        (old_number, old_node): (MessageId, &Endpoint),
+        (number, new_node): (MessageId, &Endpoint),
+    ) {
+        if let Some(&journey) = self.pending.wills.get(&(old_number, old_node.clone())) {
+            self.pending.wills.insert((number, new_node.clone()), journey);
         }
     }
 

@@ -68,7 +68,13 @@ impl Ledger {
             let message = self.messages.get(report?.message?)?;
             let publisher = self.find_session(&message.publisher_key());
             let from_peer = publisher.is_some_and(|session| session.peer);
-            return if from_peer { Some(WrongDeliveryKind::PassedOn) } else { None };
+            // A node passes on what is for a group whose member has moved.
+            let is_for_group = sent.publish.properties.subscription_identifier().is_some();
+            return if from_peer && !is_for_group {
+                Some(WrongDeliveryKind::PassedOn)
+            } else {
+                None
+            };
         }
         if session.peer
             && session.history.iter().any(|period| all_retained(&period.filter).is_some())

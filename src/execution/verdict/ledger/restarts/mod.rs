@@ -271,10 +271,8 @@ impl Ledger {
         let contents: BTreeSet<_> =
             queue().map(|message| (&message.topic, message.payload)).collect();
         let is_queued = |index: usize, message: &Message| match message.number {
-            Some(number) => message
-                .other_numbers
-                .iter()
-                .chain([&number])
+            Some(_) => message
+                .numbers_at(&session.broker)
                 .filter_map(|number| payloads.get(number))
                 .any(|payload| message.may_have_payload(*payload)),
             // A broker like mosquitto numbers a QoS 2 message only after its handshake.
@@ -460,11 +458,7 @@ impl Ledger {
                 || (self.has_quirk(&key.broker, Quirk::SavesWithoutEvents) && message.promised)
                 || message.deliveries[index].due.is_some();
             let may_arrive = session.connection.is_some()
-                && message
-                    .number
-                    .iter()
-                    .chain(&message.other_numbers)
-                    .any(|number| in_cable.contains(number));
+                && message.numbers_at(&key.broker).any(|number| in_cable.contains(number));
             // The publisher repeats neither an acknowledged message nor one with QoS 0.
             let is_final = message.promised || message.packet_id.is_none();
             if is_final && is_forwarded && !may_arrive {

@@ -91,9 +91,10 @@ impl Outgoing {
 
     /// Whether the queue has no room for a message of `more_bytes`. The limits are
     /// `max_queued_messages` and `max_queued_bytes`, where 0 means none. They are higher for a
-    /// client that is expected back after a restart, for a link, and for a client that pauses.
+    /// client that is expected back after a restart, for one that moves to another node, for a link,
+    /// and for a client that pauses.
     pub(crate) fn is_full(&self, limits: &Limits, more_bytes: usize) -> bool {
-        let (max_messages, max_bytes) = if self.awaits_backlog {
+        let (max_messages, max_bytes) = if self.awaits_backlog || self.is_moving {
             (peer::MAX_QUEUED, 0)
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)

@@ -156,6 +156,8 @@ pub struct Outgoing {
     is_connected: bool,
     /// Whether its client had a connection when the broker ended, and is expected back: it gets what peers have kept.
     pub awaits_backlog: bool,
+    /// Whether its client waits at another node of the cluster for this session.
+    pub is_moving: bool,
     /// Packet ids in flight. A set, because searching a list is too slow with a large window.
     used_ids: HashSet<PacketId>,
     /// By how many places mosquitto counts the window fuller than it is: see [`Difference::MiscountedWindow`].
@@ -440,6 +442,23 @@ impl Outgoing {
         let is_valid =
             |item: &&PendingDelivery| item.numbered.message.expires_at.is_none_or(|at| at > now);
         sent.chain(&self.queued).filter(is_valid).cloned().collect()
+    }
+
+    /// The number that the next delivery gets.
+    pub(crate) fn next_number(&self) -> u64 {
+        self.next_number
+    }
+
+    /// Removes the deliveries with lower numbers, which are the oldest ones.
+    pub(crate) fn remove_below(&mut self, number: u64, commits: &mut SessionCommits) {
+        while self.in_flight.front().is_some_and(|item| item.number < number) {
+            self.finish(0, commits);
+        }
+        while self.queued.front().is_some_and(|item| item.number < number)
+            && let Some(item) = self.pop_queued()
+        {
+            Self::record_removal(&item, commits);
+        }
     }
 
     pub(crate) fn clear(&mut self, commits: &mut SessionCommits) {

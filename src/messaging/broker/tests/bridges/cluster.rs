@@ -79,8 +79,9 @@ fn with_many_filters_a_node_asks_for_everything() {
 #[test]
 fn a_suback_waits_for_the_other_nodes_but_not_for_long() {
     let mut nodes = Nodes::of(3);
+    nodes.connect("a", 0, KEEP_SESSION);
     nodes.frozen.insert(2);
-    nodes.subscriber("a", 0, "t");
+    nodes.send("a", subscribe(1, &[("t", Q2)]));
     nodes.wait(Duration::from_millis(900));
     assert_eq!(nodes.clients["a"].subacks, 0);
     nodes.wait(Duration::from_millis(100));
@@ -171,8 +172,11 @@ fn a_client_that_connects_at_another_node_ends_its_older_connection() {
 
 /// If it came back, it would get old commands after newer ones.
 #[test]
-fn a_client_that_connects_at_another_node_ends_its_older_session() {
+fn without_shared_sessions_a_client_that_connects_at_another_node_ends_its_older_session() {
     let mut nodes = Nodes::of(2);
+    nodes.kill(1);
+    nodes.brokers[1].settings.cluster.as_mut().expect("a node").shares_sessions = false;
+    nodes.start(1);
     nodes.subscriber("a", 0, "t");
     nodes.send("a", disconnect());
     nodes.publish(1, publish("t", "old", Q1, 1));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::broker::reasons::ConnectFailure;
 use crate::broker::settings::Cluster;
 use crate::broker::tests::test_bench::*;
+use crate::random::Random;
 
 // Whether a node has `persistence`.
 pub(super) const WITH_STORE: bool = true;
@@ -30,6 +31,10 @@ pub(super) struct Nodes {
     next_conn: u64,
     /// How many PUBLISH packets nodes have sent each other.
     pub sent_between: usize,
+    /// The events of all nodes.
+    pub events: Vec<Event>,
+    /// If set, it chooses the connection whose input is handled next.
+    shuffle: Option<Random>,
 }
 
 /// One node of the cluster, with the settings and the stored state that survive its restarts.
@@ -44,6 +49,8 @@ pub(super) struct RestartableBroker {
 pub(super) struct Client {
     /// Its node and connection, while it is connected.
     pub at: Option<(usize, ConnId)>,
+    /// The answer to its last CONNECT.
+    pub connack: Option<Packet>,
     pub received: Vec<String>,
     /// QoS 2 messages whose PUBREL has not come.
     unreleased: BTreeSet<PacketId>,
@@ -64,7 +71,11 @@ impl Nodes {
     /// Starts one more node.
     pub(super) fn add(&mut self, persistence: bool) -> usize {
         let number = self.brokers.len();
-        let cluster = Cluster { node: format!("node{number}"), secret: "secret".to_owned() };
+        let cluster = Cluster {
+            node: format!("node{number}"),
+            secret: "secret".to_owned(),
+            shares_sessions: true,
+        };
         let mut settings = Settings { persistence, cluster: Some(cluster), ..Settings::default() };
         settings.limits.max_queued_messages = 100_000;
         settings.sys_interval = secs(1);
@@ -149,14 +160,33 @@ impl Nodes {
     }
 
     /// Handles all that waits, until no node has more to do at this time.
-    fn settle(&mut self) {
+    pub(super) fn settle(&mut self) {
         while self.step() {}
+    }
+
+    /// From now on, the packets of different connections overtake each other.
+    pub(super) fn shuffle(&mut self, seed: u64) {
+        self.shuffle = Some(Random(seed));
+    }
+
+    fn next_input(&mut self) -> Option<(usize, Input)> {
+        let first = self.waiting.iter().position(|(node, _)| !self.frozen.contains(node))?;
+        let Some(random) = &mut self.shuffle else { return self.waiting.remove(first) };
+        let conn_of = |(_, input): &(usize, Input)| match input {
+            Input::Accepted { conn } | Input::Packet { conn, .. } | Input::Closed { conn, .. } => {
+                Some(*conn)
+            }
+            _ => None,
+        };
+        let chosen = usize::try_from(random.next_u64() % self.waiting.len() as u64).ok()?;
+        let conn = conn_of(&self.waiting[chosen]);
+        let oldest = self.waiting.iter().position(|input| conn_of(input) == conn)?;
+        self.waiting.remove(oldest)
     }
 
     /// Handles the next input. Returns whether there was one.
     pub(super) fn step(&mut self) -> bool {
-        let at = self.waiting.iter().position(|(node, _)| !self.frozen.contains(node));
-        let Some((number, input)) = at.and_then(|at| self.waiting.remove(at)) else { return false };
+        let Some((number, input)) = self.next_input() else { return false };
         let mut outputs = Vec::new();
         let node = &mut self.brokers[number];
         let Some(broker) = &mut node.broker else { return true };
@@ -205,7 +235,8 @@ impl Nodes {
                 self.waiting.push_back((to, Input::Accepted { conn: far }));
                 self.waiting.push_back((node, Input::Dialled { bridge, conn: near }));
             }
-            Output::Pause { .. } | Output::Resume { .. } | Output::Event(_) => {}
+            Output::Event(event) => self.events.push(event),
+            Output::Pause { .. } | Output::Resume { .. } => {}
         }
     }
 
@@ -241,6 +272,10 @@ impl Nodes {
                 client.pubcomps += 1;
                 return;
             }
+            Packet::ConnAck(_) => {
+                client.connack = Some(packet);
+                return;
+            }
             Packet::SubAck(_) => {
                 client.subacks += 1;
                 return;
@@ -270,20 +305,40 @@ impl Nodes {
     }
 
     pub(super) fn connect(&mut self, name: &str, node: usize, clean: bool) {
+        self.connect_later(name, node, clean);
+        self.settle();
+    }
+
+    /// Like `connect`, but the node handles the CONNECT only at a later step.
+    pub(super) fn connect_later(&mut self, name: &str, node: usize, clean: bool) {
+        self.send_connect_later(node, connect(name, clean));
+    }
+
+    pub(super) fn send_connect_later(&mut self, node: usize, connect: Connect) {
+        let name = &connect.client_id.to_string();
         let conn = self.new_conn();
         let old = self.clients.remove(name).unwrap_or_default();
-        let client = Client { at: Some((node, conn)), ..old };
+        let client = Client { at: Some((node, conn)), connack: None, ..old };
         self.clients.insert(name.to_owned(), client);
-        self.input(node, Input::Accepted { conn });
-        self.input(
-            node,
-            Input::Packet { conn, packet: Packet::Connect(Box::new(connect(name, clean))) },
-        );
+        self.waiting.push_back((node, Input::Accepted { conn }));
+        self.send_later(name, Packet::Connect(Box::new(connect)));
     }
 
     pub(super) fn send(&mut self, name: &str, packet: Packet) {
+        self.send_later(name, packet);
+        self.settle();
+    }
+
+    pub(super) fn send_later(&mut self, name: &str, packet: Packet) {
         let (node, conn) = self.clients[name].at.expect("it is connected");
-        self.input(node, Input::Packet { conn, packet });
+        self.waiting.push_back((node, Input::Packet { conn, packet }));
+    }
+
+    /// Closes a client's connection. Its node learns of that at a later step.
+    pub(super) fn cut_client(&mut self, name: &str) {
+        if let Some((node, conn)) = self.clients.get_mut(name).and_then(|client| client.at.take()) {
+            self.waiting.push_back((node, closed(conn)));
+        }
     }
 
     /// A new client at a node, with a subscription.

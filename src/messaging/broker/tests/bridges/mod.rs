@@ -5,4 +5,5 @@ mod bridge5;
 mod bridge_link;
 mod cluster;
 mod cluster_bench;
+mod cluster_sessions;
 mod peer;

@@ -115,6 +115,9 @@ fn is_visible_in_packets(event: &broker::Event) -> bool {
         | E::BridgeDown { .. } => true,
         E::Refused { .. }
         | E::SessionExpired { .. }
+        | E::SessionMoved { .. }
+        | E::SessionUnreachable { .. }
+        | E::SessionLost { .. }
         | E::Dropped { .. }
         | E::Outdated { .. }
         | E::TooSlow { .. }

@@ -337,15 +337,20 @@ fn an_erased_disk_is_a_cause_only_if_it_has_cost_something() {
 fn a_message_that_a_new_node_cannot_forward_yet_has_a_cause() {
     let join = ["cut = 'node2_from_node4'", "power_on = 'node4'"];
     let publish = |topic| format!("console = 'mosquitto_pub -h node4 -q 1 -t {topic} -m m'");
-    let told = |topic| {
-        let cx = view_after("cluster", &[join[0], join[1], &publish(topic)]);
+    let told = |cuts: &[&str], topic| {
+        let cx = view_after("cluster", &[cuts, &[join[0], join[1], &publish(topic)]].concat());
         let all = cx.lab.account.exceptions(&Outcome::ALL).into_iter();
         all.map(|(subscriber, exception)| subscriber.sentence(exception)).collect::<Vec<_>>()
     };
     let expected = "`at_node2` missed 1 of 1 message: the link to `node2` had not made its first \
                     connection yet";
-    assert_eq!(told("test/a"), [expected]);
-    assert_eq!(told("status/a"), [""; 0]);
+    // No other node can tell node 4 what node 2 subscribes to.
+    let uninformed = ["cut = 'node4_from_node1'", "cut = 'node4_from_node3'"];
+    assert_eq!(told(&uninformed, "test/a"), [expected]);
+    assert_eq!(told(&[], "status/a"), [""; 0]);
+    let queued = "`at_node2` still waits for 1 message: queued for the link to `node2` at the \
+                  broker of `node4`";
+    assert_eq!(told(&[], "test/a"), [queued]);
 }
 
 #[test]

@@ -703,7 +703,7 @@ impl Truth {
                 .system
                 .brokers()
                 .any(|(_, host, own)| host.name == *broker && !own.settings.persistence),
-            Cause::NodeRemoved => {
+            Cause::NodeRemoved | Cause::NotHandedOver => {
                 self.system.brokers().any(|(.., own)| own.settings.cluster.is_some())
             }
             _ => !cause.is_of_broker(),
