@@ -170,6 +170,10 @@ fn conf_lines(bind: Option<SocketAddr>, node: Option<ClusterTable>) -> Vec<Strin
     let mut lines = vec![clients, "allow_anonymous true".to_owned()];
     let Some(node) = node else { return lines };
     if let Some(address) = node.peer_addr {
+        // Clients that `bind` keeps out must not come in at the port of the other nodes.
+        if bind.is_some_and(|bind| !bind.ip().is_unspecified() && bind.ip() != address.ip()) {
+            lines.insert(0, "listener_allow_anonymous false".to_owned());
+        }
         lines.insert(0, listener(address));
     }
     lines.push(format!("cluster_listener {} {}", node.gossip_addr.port(), node.gossip_addr.ip()));
@@ -371,6 +375,23 @@ mod tests {
         ] {
             let (conf, _) = read(text).expect(text);
             assert!(conf.lines().any(|found| found == line), "{text}: {conf}");
+        }
+    }
+
+    #[test]
+    fn the_port_of_the_other_nodes_is_no_more_open_to_clients_than_bind() {
+        for (bind, peer, accepts_clients) in [
+            ("0.0.0.0", "10.0.0.1", true),
+            ("10.0.0.1", "10.0.0.1", true),
+            ("127.0.0.1", "0.0.0.0", false),
+            ("10.0.0.1", "10.1.0.1", false),
+        ] {
+            let text = format!("server.bind = '{bind}:1'\n[[cluster]]\npeer_addr = '{peer}:2'\n");
+            let parse = |text: &str| Config::parse("a.toml", &read(text).expect(text).0, "host");
+            assert_eq!(parse(&text).is_ok(), accepts_clients, "without a secret: {text}");
+            let access = parse(&format!("{text}secret = 's'")).expect(&text).settings.access;
+            let is_open = [1, 2].map(|port| access.at(Some(port)).allow_anonymous);
+            assert_eq!(is_open, [true, accepts_clients], "{text}");
         }
     }
 

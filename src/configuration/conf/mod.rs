@@ -39,6 +39,7 @@ mod restrictions;
 #[doc(hidden)]
 pub mod rumqttd;
 pub mod scenario;
+pub mod secrets;
 #[doc(hidden)]
 pub mod site;
 pub mod text_file;

@@ -391,6 +391,8 @@ impl Lead {
 /// A Docker container, as a service in compose files or a Dockerfile describes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Container {
+    /// The values from `.env` that were filled into its config files.
+    pub variable_values: BTreeSet<String>,
     pub service: String,
     /// Its compose file, as it is called in messages, and its line there.
     pub place: (String, usize),

@@ -25,7 +25,8 @@ impl crate::system::System {
             }
         }
         let findings = check(&System::of_project(project)).into();
-        Ok(Self { findings, ..Self::build(&folder.name, scenario)? })
+        let secrets_of_originals = folder.secrets_of_originals().into();
+        Ok(Self { findings, secrets_of_originals, ..Self::build(&folder.name, scenario)? })
     }
 
     /// Builds the system of a scenario, with the linter's findings.

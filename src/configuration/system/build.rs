@@ -134,6 +134,7 @@ impl System {
             expectations,
             breaches,
             findings: [].into(),
+            secrets_of_originals: std::sync::Arc::default(),
         };
         system.check_rumqttd_clients()?;
         system.check_console_steps()?;

@@ -23,6 +23,7 @@ mod relays;
 mod remote;
 mod rumqttd;
 pub mod run_control;
+mod secrets;
 #[doc(hidden)]
 pub mod sensor_keys;
 mod switches;
@@ -33,6 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::conf::scenario::{BreachKind, Expectation, ExploreLimits, Step};
+use crate::conf::secrets::Secrets;
 use crate::conf::{ConfText, Engine, Mistake};
 use crate::finding::Finding;
 
@@ -71,6 +73,8 @@ pub struct System {
     pub breaches: Vec<BreachKind>,
     /// What the linter found in the scenario's files.
     pub findings: Arc<[Finding]>,
+    /// See [`Folder::secrets_of_originals`](crate::files::folder::Folder::secrets_of_originals).
+    pub secrets_of_originals: Arc<Secrets>,
 }
 
 /// The nodes of a host share its power and its disk.

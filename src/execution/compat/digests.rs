@@ -27,18 +27,6 @@ const PRIMARY: (&str, &str) = ("primary.conf", include_str!("earlier/primary-bac
 const BACKUP: (&str, &str) = ("backup.conf", include_str!("earlier/primary-backup/backup.conf"));
 
 const EARLIER: &[Earlier] = &[
-    // The nodes did not ask each other for sessions.
-    Earlier {
-        scenario: "cluster",
-        digests: &["c234a9df", "e4b90780"],
-        files: &[
-            ("node1.conf", include_str!("earlier/cluster/node1.conf")),
-            ("node2.conf", include_str!("earlier/cluster/node2.conf")),
-            ("node3.conf", include_str!("earlier/cluster/node3.conf")),
-            ("node4.conf", include_str!("earlier/cluster/node4.conf")),
-            ("node5.conf", include_str!("earlier/cluster/node5.conf")),
-        ],
-    },
     // The gateway's own broker had no subscriber.
     Earlier {
         scenario: "gateway",

@@ -1,5 +1,6 @@
 //! This crate's part of what only [released](twinboard_configuration::compat) programs and stored files need.
 
+pub(crate) mod cluster_runs;
 #[cfg(feature = "live")]
 pub(crate) mod commands;
 pub(crate) mod digests;

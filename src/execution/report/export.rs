@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::detail::{Detail, Topology};
 use super::entry_text::{clock, date_time};
-use super::format::Format;
+use super::format::{Format, WithoutSecrets};
 use super::history::RunHistory;
 use super::pcapng::PcapNg;
 use super::{ExpectationReport, Report, VerdictReport, html};
@@ -58,6 +58,7 @@ pub async fn capture(snapshot: &Snapshot) -> Vec<u8> {
     const IN_MEMORY: &str = "writing to memory cannot fail";
     let mut format = PcapNg::new(&format!("{}: {}", snapshot.system.name, coverage(snapshot)));
     format.wall_clock = snapshot.lab.wall_clock.clone();
+    let mut format = WithoutSecrets { format, secrets: snapshot.secrets() };
     let mut bytes = Vec::new();
     format.begin(&mut bytes).expect(IN_MEMORY);
     for entry in snapshot.entries.iter() {
@@ -114,7 +115,8 @@ pub async fn report(snapshot: &Snapshot) -> String {
         verdict: VerdictReport::from(&verdict),
         detail: Some(detail),
     };
-    html::page_of_run(&report, &snapshot.lab.account, snapshot.epoch.offset())
+    let page = html::page_of_run(&report, &snapshot.lab.account, snapshot.epoch.offset());
+    snapshot.secrets().hide_in_report(&page)
 }
 
 /// One row for each PUBLISH in the trace, as CSV. The note of the first row says what the file
@@ -136,6 +138,7 @@ pub async fn messages(snapshot: &Snapshot) -> String {
         ",".repeat(COLUMNS.len() - 1),
         cell(&format!("This file covers {}.", coverage(snapshot)))
     );
+    let mut secrets = snapshot.secrets();
     for entry in snapshot.entries.iter() {
         pause_at(entry).await;
         let Event::Packet(packet) = &entry.event else { continue };
@@ -152,9 +155,10 @@ pub async fn messages(snapshot: &Snapshot) -> String {
             notes.push("will message".to_owned());
         }
         notes.retain(|note| !note.is_empty());
-        let texts = [packet.sender().name(), packet.receiver().name(), topic.as_str(), &payload]
-            .map(cell)
-            .join(",");
+        let [from, to] =
+            [packet.sender(), packet.receiver()].map(|end| secrets.hide_in(end.name()));
+        let topic = secrets.hide_in_topic(topic.as_str());
+        let texts = [from, to, topic, payload].map(|text| cell(&text)).join(",");
         let flags = [publish.retain, publish.dup, packet.outcome.arrived()]
             .map(|flag| u8::from(flag).to_string())
             .join(",");

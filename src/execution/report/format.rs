@@ -3,6 +3,8 @@
 
 use std::io::{self, Write};
 
+use twinboard_configuration::conf::secrets::Secrets;
+
 use crate::trace::Entry;
 
 /// Writes entries one after the other.
@@ -18,4 +20,21 @@ pub trait Format: Send {
     /// # Errors
     /// When `to` cannot be written.
     fn entry(&mut self, entry: &Entry, to: &mut dyn Write) -> io::Result<()>;
+}
+
+/// A format whose entries have placeholders in place of secrets.
+pub struct WithoutSecrets<F> {
+    pub format: F,
+    /// Those of the system, if it is known. The entries add to them.
+    pub secrets: Secrets,
+}
+
+impl<F: Format> Format for WithoutSecrets<F> {
+    fn begin(&mut self, to: &mut dyn Write) -> io::Result<()> {
+        self.format.begin(to)
+    }
+
+    fn entry(&mut self, entry: &Entry, to: &mut dyn Write) -> io::Result<()> {
+        self.format.entry(&entry.without_secrets(&mut self.secrets), to)
+    }
 }

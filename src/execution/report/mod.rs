@@ -40,6 +40,7 @@ pub mod verdict;
 use std::sync::Arc;
 
 use serde::Serialize;
+use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::lint::Finding;
 use twinboard_messaging::text::{brief, counted, table, visible};
 
@@ -99,6 +100,9 @@ pub struct Supplement {
     /// A sentence for each part that has stayed disconnected without a fault.
     #[serde(skip)]
     pub disconnected: Vec<String>,
+    /// What the finished report must not contain.
+    #[serde(skip)]
+    pub secrets: Secrets,
 }
 
 impl Supplement {
@@ -111,6 +115,7 @@ impl Supplement {
         Self {
             account: Arc::clone(&snapshot.lab.account),
             disconnected: parts.chain(pair).collect(),
+            secrets: snapshot.secrets(),
         }
     }
 

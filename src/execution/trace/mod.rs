@@ -22,6 +22,7 @@ pub mod fault_text;
 pub mod names;
 mod packet;
 mod secrets;
+mod sharing;
 #[doc(hidden)]
 pub mod wall_clock;
 

@@ -1,5 +1,6 @@
 //! Takes passwords and authentication data out of a packet before it becomes part of a trace.
-//! Captures, reports and windows read only the trace, so they cannot show them.
+//! Captures, reports and windows read only the trace, so they cannot show them. `sharing.rs` deals
+//! with user names.
 //!
 //! Of bytes that cannot be decoded, nobody knows which ones are a password. So all of them are
 //! overwritten, except for those that tell the type and the length. That goes for every type,

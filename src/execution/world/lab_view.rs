@@ -31,6 +31,8 @@ use crate::verdict::{Breach, Client, Diagnosis};
 /// The part of a snapshot that only Twinboard's own windows read.
 #[derive(Debug, Clone, Default)]
 pub struct LabView {
+    /// The user names of all CONNECT packets so far.
+    pub(crate) user_names: Arc<BTreeSet<String>>,
     /// Sentences about ports that are not those of the conf files.
     #[doc(hidden)]
     pub notes: Vec<String>,

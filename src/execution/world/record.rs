@@ -18,6 +18,7 @@ use twinboard_configuration::system::System;
 use twinboard_configuration::system::name::{CableName, HostName};
 use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::program::sensors::handover::Handover;
 use twinboard_messaging::program::{ProgramState, Setup};
 use twinboard_messaging::text::joined;
@@ -107,6 +108,8 @@ pub(super) struct WorldRecord {
     /// *Undo* brings the same sensors back, because *Add sensor* takes a new number.
     pub(super) before_removals: BTreeMap<NodeName, Vec<(Setup, ProgramState)>>,
     pub(super) console: Transcript,
+    /// The user names of all CONNECT packets, any of which may be a token.
+    user_names: Arc<BTreeSet<String>>,
     pub(super) membership: Membership,
     /// Those of `causes` that are present mistakes of the user's own clients, the newest first.
     mistakes: Arc<[Diagnosis]>,
@@ -162,6 +165,13 @@ impl WorldRecord {
             let entry = self.trace.numbered(at, event);
             self.ledger.follow_connections(&entry);
             return entry;
+        }
+        if let Event::Packet(packet) = &event
+            && let Some(Packet::Connect(connect)) = packet.packet()
+            && let Some(name) = &connect.username
+            && !self.user_names.contains(name)
+        {
+            Arc::make_mut(&mut self.user_names).insert(name.clone());
         }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
@@ -327,6 +337,7 @@ impl WorldRecord {
             commands_done: self.commands_done,
             run_status: None,
             lab: LabView {
+                user_names: Arc::clone(&self.user_names),
                 notes: self.port_notes.clone(),
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),

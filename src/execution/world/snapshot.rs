@@ -12,6 +12,7 @@ use crate::trace::{Endpoint, Entry, EntryLog};
 use crate::verdict::{Breach, UnfinishedMessage, Verdict};
 pub use crate::world::lab_view::LabView;
 use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::command::DiskFault;
 use twinboard_configuration::system::name::{BridgeName, CableName, HostName, NodeName};
@@ -311,6 +312,15 @@ impl ProgramView {
 }
 
 impl Snapshot {
+    /// The secrets of the system, and the tokens with which clients have connected.
+    pub fn secrets(&self) -> Secrets {
+        let mut secrets = self.system.secrets();
+        for name in self.lab.user_names.iter() {
+            secrets.user(name);
+        }
+        secrets
+    }
+
     /// The verdict that the command line would give now, if nothing were under way.
     #[doc(hidden)]
     pub fn full_verdict(&self) -> Verdict {

@@ -62,9 +62,9 @@ pub fn text(words: &[String]) -> String {
     quoted.collect::<Vec<_>>().join(" ")
 }
 
-/// As [`text`], but without passwords, for the map and for reports.
+/// As [`text`], but without what may be secret, for the map and for reports.
 pub fn shown(words: &[String]) -> String {
-    text(&super::passwords::hide(words))
+    text(&super::public_words::hide(words))
 }
 
 /// The words of a command that a user has typed.

@@ -29,7 +29,7 @@ pub mod kind;
 #[doc(hidden)]
 pub mod limits;
 #[doc(hidden)]
-pub mod passwords;
+pub mod public_words;
 pub mod relay;
 mod resubscribe;
 pub mod sensor;

@@ -12,7 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail};
 use clap::Args;
 use time::UtcOffset;
-use twinboard_execution::report::format::Format;
+use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
+use twinboard_execution::report::format::{Format, WithoutSecrets};
 use twinboard_execution::report::jsonl::{ReadError, Reader};
 use twinboard_execution::report::ladder::Measures;
 use twinboard_execution::report::pcapng::PcapNg;
@@ -237,13 +238,16 @@ fn open_seekable(path: &Path) -> anyhow::Result<File> {
 struct Pcap {
     path: PathBuf,
     file: io::BufWriter<File>,
-    format: PcapNg,
+    format: WithoutSecrets<PcapNg>,
 }
 
 impl Pcap {
     fn create(path: &Path, scenario: &str) -> anyhow::Result<Self> {
         let path = path.to_owned();
-        let mut format = PcapNg::new(scenario);
+        errln!("note on the capture: {NOTICE}");
+        // An older trace may have tokens.
+        let mut format =
+            WithoutSecrets { format: PcapNg::new(scenario), secrets: Secrets::default() };
         let created = private::create(&path).and_then(|file| {
             let mut file = io::BufWriter::new(file);
             format.begin(&mut file).map(|()| file)

@@ -15,7 +15,8 @@ use crossbeam_channel::{Receiver, bounded, never, select};
 use time::UtcOffset;
 use twinboard_configuration::compat::markers::cause_note;
 use twinboard_configuration::conf::mosquitto::address;
-use twinboard_execution::report::format::Format as _;
+use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
+use twinboard_execution::report::format::{Format as _, WithoutSecrets};
 use twinboard_execution::report::jsonl::Header;
 use twinboard_execution::report::ladder::LiveLadder;
 use twinboard_execution::report::{VerdictReport, entry_text};
@@ -106,7 +107,7 @@ impl Watch {
 pub(crate) fn watch(watch: &Watch, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let names: Vec<_> = watch.addresses.iter().map(ToString::to_string).collect();
     let header = Header::new(&names.join(", "), offset.whole_seconds());
-    let trace_sink = watch.trace_files.open(&header, None, false)?;
+    let trace_sink = watch.trace_files.open(&header, &Secrets::default(), None, false)?;
     let (stop, stopped) = bounded(1);
     signals::on_stop(move || drop(stop))?;
     let brokers = start_cables(watch)?;
@@ -279,7 +280,7 @@ impl Watcher {
 enum EntryPrinter {
     Text(UtcOffset),
     Ladder(Box<LiveLadder>),
-    Json(Header),
+    Json(Box<WithoutSecrets<Header>>),
 }
 
 impl EntryPrinter {
@@ -293,9 +294,10 @@ impl EntryPrinter {
             Format::Text => Self::Text(offset),
             Format::Ladder => Self::Ladder(Box::new(LiveLadder::new(terminal::width()))),
             Format::Json => {
-                let mut header = header.clone();
-                header.begin(out).map_err(output_closed)?;
-                Self::Json(header)
+                let mut trace =
+                    WithoutSecrets { format: header.clone(), secrets: Secrets::default() };
+                trace.begin(out).map_err(output_closed)?;
+                Self::Json(Box::new(trace))
             }
         })
     }
@@ -312,14 +314,17 @@ impl EntryPrinter {
                 writeln!(out, "{}", entry_text::text_with(entry, wall_clock, *offset))
             }
             Self::Ladder(ladder) => out.write_all(ladder.add_entry(entry).as_bytes()),
-            Self::Json(header) => header.entry(entry, out),
+            Self::Json(trace) => trace.entry(entry, out),
         }
     }
 
     fn verdict(&self, text: &str, out: &mut dyn Write) -> io::Result<()> {
         match self {
             // Standard output contains only JSON.
-            Self::Json(_) => output::stderr().write_all(text.as_bytes())?,
+            Self::Json(_) => {
+                errln!("note on the trace: {NOTICE}");
+                output::stderr().write_all(text.as_bytes())?;
+            }
             _ => write!(out, "\n{text}")?,
         }
         out.flush()

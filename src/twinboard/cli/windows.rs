@@ -197,7 +197,7 @@ impl Windows {
             lesson: None,
         };
         let header = Header::new(&system.name, offset.whole_seconds());
-        let trace = self.trace_files.open(&header, None, false)?;
+        let trace = self.trace_files.open(&header, &system.secrets(), None, false)?;
         let entries = trace.listener();
         let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
         let world = live::start_with(lab, system, live_options)

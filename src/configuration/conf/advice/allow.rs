@@ -2,7 +2,7 @@
 //! `# twinboard: allow ID`. Each applies to the next line that is not a comment.
 
 /// Begins such a comment. The ids of the checks follow.
-pub(in crate::conf) const ALLOW: &str = "twinboard: allow";
+pub(crate) const ALLOW: &str = "twinboard: allow";
 
 /// A line that a comment above it exempts from one check.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -23,6 +23,9 @@ use crate::conf::error::Mistake;
 /// The port on which nodes find each other.
 pub const GOSSIP_PORT: u16 = 7946;
 
+pub(super) const ADD_SECRET: &str = "add the same `cluster_secret TEXT` at all nodes; in a TOML file, \
+                                     that is `secret = \"TEXT\"` in `[[cluster]]`";
+
 /// How the nodes of a cluster find each other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Discovery {
@@ -94,8 +97,7 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
     if options.secret.is_none() && is_restricted {
         let what = "this node refuses the other nodes: without a `cluster_secret`, they count as \
                     ordinary clients";
-        let help = "add the same `cluster_secret TEXT` at all nodes";
-        reader.add_mistake(&line, Mistake::new(what).with_help(help));
+        reader.add_mistake(&line, Mistake::new(what).with_help(ADD_SECRET));
     }
     let mut listener = options.listener.unwrap_or(Listener::new(GOSSIP_PORT, None, line.number));
     if listener.bind_address.is_none() {

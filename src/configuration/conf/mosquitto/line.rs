@@ -2,10 +2,11 @@
 //! `listener 1883 ::1` has the option `listener`, and the words `1883` and `::1`. Whether the value
 //! fits the option is checked in `value.rs`.
 
-use super::options;
+use super::options::{self, ConfOption};
 use super::value::whole_number;
 use crate::conf::characters::MARK;
 use crate::conf::error::Mistake;
+use crate::conf::secrets::options::{Value, value_of};
 
 /// A line with an option.
 #[derive(Debug, Clone, Copy)]
@@ -53,11 +54,14 @@ impl<'a> Line<'a> {
         parts.find(|part| !part.is_empty()).unwrap_or(self.option)
     }
 
+    /// The option that the line has, or the one that a mistyped name may mean.
+    pub(crate) fn meant_option(&self) -> Option<&'static ConfOption> {
+        options::find(self.name()).or_else(|| options::find(options::similar(self.name())?))
+    }
+
     /// Whether messages must not show the value. A mistyped name has a secret value, too.
     pub(crate) fn is_secret(&self) -> bool {
-        let option =
-            options::find(self.name()).or_else(|| options::find(options::similar(self.name())?));
-        option.is_some_and(|option| option.is_secret)
+        self.meant_option().is_some_and(|option| value_of(option) == Value::Secret)
     }
 
     /// Whether this is a `listener` on a Unix socket, which has 0 in place of a port.

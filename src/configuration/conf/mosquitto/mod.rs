@@ -79,7 +79,7 @@ use twinboard_messaging::mqtt::BridgeRule;
 use twinboard_messaging::text::with_slashes;
 
 use super::engine::Engine;
-use super::error::{ConfError, Mistake};
+use super::error::{ConfError, Mistake, MistakeKind};
 use super::site::{Image, Site, Source};
 use super::{cluster_toml, text_file};
 use crate::compat::markers::unreadable;
@@ -330,6 +330,8 @@ impl Config {
         let (text, warnings) =
             cluster_toml::as_conf(&name, &text, |name| std::env::var(name).ok())?;
         let (mut config, mut mistakes) = Self::read(&name, &text, host);
+        // Only the port of the other nodes can refuse all clients, and it is meant to.
+        config.notes.retain(|note| note.kind != MistakeKind::RefusesAll);
         // These line numbers refer to the translated text, which the user never sees.
         let refusals = config.start_refusals.iter_mut().map(|refusal| &mut refusal.mistake);
         for mistake in mistakes.iter_mut().chain(&mut config.notes).chain(refusals) {
@@ -358,23 +360,19 @@ pub fn parse_lines(text: &str) -> impl Iterator<Item = Line<'_>> {
     text.split('\n').enumerate().filter_map(|(at, raw)| Line::parse(at + 1, raw))
 }
 
-/// The text of a conf file with `***` in place of passwords, to be shown.
+/// The text of a conf file with `***` in place of passwords, also in comments, to be shown to its
+/// owner.
 pub fn without_passwords(text: &str) -> String {
-    replace_secrets(text, |_| "***".to_owned())
-}
-
-/// The text of a conf file with other words in place of secrets, also in comments.
-pub(crate) fn replace_secrets(text: &str, mut new: impl FnMut(&str) -> String) -> String {
-    let mut replaced = |raw: &str| {
+    let replaced = |raw: &str| {
         let start = raw.len() - raw.trim_start_matches(['#', ' ', '\t', '\u{feff}']).len();
         match Line::parse(1, &raw[start..]) {
             Some(line) if line.is_secret() => {
-                format!("{}{} {}", &raw[..start], line.name(), new(line.value.trim_ascii()))
+                format!("{}{} ***", &raw[..start], line.name())
             }
             _ => raw.to_owned(),
         }
     };
-    text.split('\n').map(&mut replaced).collect::<Vec<_>>().join("\n")
+    text.split('\n').map(replaced).collect::<Vec<_>>().join("\n")
 }
 
 /// Parses one `HOST[:PORT]` of an `address` line; none if it has a mistake.

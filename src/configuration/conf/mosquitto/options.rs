@@ -2,9 +2,9 @@
 //! which value an option takes, where it may stand, and whether Twinboard's broker supports it. The
 //! parser checks each line against it. [mosquitto 2.1.2 and 2.0.21, `src/conf.c`]
 //!
-//! For example, `bridge("remote_password", Text).old_name("password").once().secret()` is an option
-//! of bridges that takes a text, is also called `password`, may occur once in a bridge, and has a
-//! value that messages must not show.
+//! For example, `bridge("remote_password", Text).old_name("password").once()` is an option of bridges
+//! that takes a text, is also called `password`, and may occur once in a bridge. A text is secret
+//! unless `conf/secrets/options.rs` lists its option.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -36,7 +36,6 @@ pub struct ConfOption {
     pub support: Support,
     /// How mosquitto 2.0 differs from 2.1 for this option, in the words of the manual.
     pub in_2_0: Option<&'static str>,
-    pub is_secret: bool,
     pub is_for_tls: bool,
 }
 
@@ -180,7 +179,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     security("psk_file", Path(Other)).not_after(&["certfile"]).unsupported(),
 
     option(Section::Plugin, "auth_plugin_deny_special_chars", Flag).ignored(),
-    option(Section::Plugin, "plugin_opt_", Words("any text")).old_name("auth_opt_").adds().ignored().secret(),
+    option(Section::Plugin, "plugin_opt_", Words("any text")).old_name("auth_opt_").adds().ignored(),
 
     any_listener("listener", Words("PORT [ADDRESS]")).adds(),
     any_listener("bind_address", Text).once(),
@@ -200,7 +199,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     any_listener("require_certificate", Flag).tls(),
     any_listener("socket_domain", Choice(&["ipv4", "ipv6"])),
     any_listener("tls_engine", Text).once_in_mosquitto().unsupported().tls(),
-    any_listener("tls_engine_kpass_sha1", Kind::Sha1).unsupported().secret().tls(),
+    any_listener("tls_engine_kpass_sha1", Kind::Sha1).unsupported().tls(),
     any_listener("tls_keyform", Text).unsupported().tls(),
     any_listener("use_identity_as_username", Flag).tls(),
     any_listener("use_subject_as_username", Flag).tls(),
@@ -238,7 +237,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     bridge("bridge_max_topic_alias", SHORT).in_2_0(UNKNOWN),
     bridge("bridge_outgoing_retain", Flag),
     bridge("bridge_protocol_version", WholeChoice(&["mqttv31", "mqttv311", "mqttv50"])),
-    bridge("bridge_psk", Text).once_in_mosquitto().not_after(X509).needs("bridge_identity").unsupported().secret().tls(),
+    bridge("bridge_psk", Text).once_in_mosquitto().not_after(X509).needs("bridge_identity").unsupported().tls(),
     bridge("bridge_receive_maximum", Kind::WiderNumber { mosquitto: (1, 65_535), own: (0, 65_535) }).in_2_0(UNKNOWN),
     bridge("bridge_reload_type", Choice(&["lazy", "immediate"])).ignored().in_2_0(UNKNOWN),
     bridge("bridge_require_ocsp", Flag).unsupported().tls(),
@@ -253,13 +252,13 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     bridge("local_cleansession", Flag),
     bridge("local_clientid", Text).once(),
     // Only plugins look at the user of a bridge on its own broker.
-    bridge("local_password", Text).once_in_mosquitto().ignored().secret(),
+    bridge("local_password", Text).once_in_mosquitto().ignored(),
     bridge("local_username", Text).once_in_mosquitto().ignored(),
     bridge("notification_topic", Text).once(),
     bridge("notifications", Flag),
     bridge("notifications_local_only", Flag),
     bridge("remote_clientid", Text).old_name("clientid").once(),
-    bridge("remote_password", Text).old_name("password").once().secret(),
+    bridge("remote_password", Text).old_name("password").once(),
     bridge("remote_username", Text).old_name("username").once(),
     bridge("restart_timeout", Words("BASE [CAP [STABLE]], in seconds"))
         .in_2_0("ignores the third value, the time after which a connection counts as stable"),
@@ -273,7 +272,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
 
     broker("cluster_listener", Words("PORT [ADDRESS]")).own(),
     broker("cluster_node", Word).own(),
-    broker("cluster_secret", Text).own().secret(),
+    broker("cluster_secret", Text).own(),
     broker("cluster_seeds", Words("HOST[:PORT] …")).adds().own(),
     broker("cluster_share_sessions", Flag).own(),
     broker("hold_text_clients", Flag).own(),
@@ -283,7 +282,7 @@ pub(super) static OPTIONS: &[ConfOption] = &[
     broker("service_client", Words("ID [because REASON]")).adds().own(),
     broker("standby", Word).adds().own(),
     broker("standby_of", Word).adds().own(),
-    broker("standby_secret", Text).own().secret(),
+    broker("standby_secret", Text).own(),
     broker("takeover_after", Number(1, 3600)).own(),
     broker("wait_for_subscribers", Flag).own(),
     broker("without_standby", Choice(&["alone", "refuse"])).own(),
@@ -303,7 +302,6 @@ const fn option(section: Section, name: &'static str, kind: Kind) -> ConfOption 
         needs: None,
         support: Support::Yes,
         in_2_0: None,
-        is_secret: false,
         is_for_tls: false,
     }
 }
@@ -379,10 +377,6 @@ impl ConfOption {
 
     const fn in_2_0(self, what: &'static str) -> Self {
         Self { in_2_0: Some(what), ..self }
-    }
-
-    const fn secret(self) -> Self {
-        Self { is_secret: true, ..self }
     }
 
     const fn tls(self) -> Self {

@@ -430,6 +430,7 @@ impl<'a> ComposeFile<'a> {
                 let mount = if let Some(file) = defined.entries.get("file") {
                     Mount::Path(self.resolve(&self.text(file)))
                 } else if let Some(content) = defined.entries.get("content") {
+                    container.variable_values.extend(self.variables.values_named_in(&content.text));
                     Mount::Text(self.filled(&content.text))
                 } else {
                     Mount::Volume
@@ -439,8 +440,7 @@ impl<'a> ComposeFile<'a> {
         }
     }
 
-    /// The text of a config with the values of its variables. Secrets get only their defaults: this
-    /// text may be shared in a link.
+    /// The text of a config with the values of its variables. Passwords get only their defaults.
     fn filled(&self, content: &str) -> String {
         let lines = content.split_inclusive('\n').map(|line| {
             let is_public = Line::parse(0, line)

@@ -46,9 +46,11 @@ use self::names::{plain, unique};
 use self::search::Search;
 use self::tree::{Objection, Tree};
 use crate::conf::error::{Mistake, MistakeKind};
+use crate::conf::mosquitto::parse_lines;
 use crate::conf::paths::{name as file_name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::read::suggestion;
+use crate::conf::secrets::Secrets;
 use crate::conf::site::{Lead, Source};
 
 /// A list in a message has at most this many parts.
@@ -80,6 +82,24 @@ pub struct Choices {
 }
 
 impl Project {
+    /// Tells `secrets` what only the original files show: the values from `.env`, and the lines
+    /// without an option, which messages quote.
+    pub fn add_secrets_to(&self, secrets: &mut Secrets) {
+        for value in self.variable_values() {
+            secrets.add_variable(value);
+        }
+        let lines = self.brokers.iter().flat_map(|broker| parse_lines(&broker.joined.text));
+        for line in lines.filter(|line| line.value.is_empty() && line.meant_option().is_none()) {
+            secrets.add_unlisted(line.text);
+        }
+    }
+
+    /// The values from `.env` that are in the config files.
+    pub(crate) fn variable_values(&self) -> impl Iterator<Item = &String> {
+        let containers = self.brokers.iter().filter_map(|broker| broker.paths.container.as_ref());
+        containers.flat_map(|container| &container.variable_values)
+    }
+
     /// The brokers of these folders and files, as one system. `host` is the name of their machine.
     pub(crate) fn read(targets: &[&Path], choices: &Choices, host: &str) -> Result<Self, Mistake> {
         Self::read_changed(targets, choices, host, &BTreeMap::new())

@@ -38,6 +38,12 @@ impl Variables {
         self
     }
 
+    /// The values of the variables that a text uses.
+    pub(super) fn values_named_in(&self, text: &str) -> impl Iterator<Item = String> {
+        let names = text.split('$').skip(1).map(|rest| split_name(rest.trim_start_matches('{')).0);
+        names.filter_map(|name| self.0.get(name).cloned())
+    }
+
     /// The first variable in a text that has neither a value nor a default.
     pub(super) fn first_unset<'a>(&self, text: &'a str) -> Option<&'a str> {
         text.split("$$").flat_map(|part| part.split('$').skip(1)).find_map(|rest| {

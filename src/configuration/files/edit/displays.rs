@@ -16,7 +16,8 @@ use super::tables::{find_board, plain, programs, text};
 use crate::files::folder::Folder;
 
 /// This comment stands above a generated display.
-const MARK: &str = "# Twinboard writes this program anew, as long as this line is above it.";
+pub(crate) const GENERATED_DISPLAY: &str =
+    "# Twinboard writes this program anew, as long as this line is above it.";
 
 /// The name of a board, and that of its sensor.
 pub type SensorId = (String, String);
@@ -143,7 +144,7 @@ impl Folder {
                 .ok_or("write each program of this board below its own `[[board.program]]`")?;
             if !programs.iter().any(is_marked) {
                 let mut program = Table::from_iter([("name", &*name), ("kind", "sensors")]);
-                program.decor_mut().set_prefix(format!("\n{MARK}\n"));
+                program.decor_mut().set_prefix(format!("\n{GENERATED_DISPLAY}\n"));
                 programs.push(program);
             }
             programs.retain(|program| !(is_marked(program) && sensors.is_empty()));
@@ -236,7 +237,7 @@ fn is_marked(program: &Table) -> bool {
         .decor()
         .prefix()
         .and_then(|prefix| prefix.as_str())
-        .is_some_and(|prefix| prefix.contains(MARK))
+        .is_some_and(|prefix| prefix.contains(GENERATED_DISPLAY))
 }
 
 /// The sensors among `all` that the generated display of a board lists.

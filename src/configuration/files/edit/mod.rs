@@ -32,6 +32,7 @@ use crate::files::discover::names::unique;
 use crate::files::folder::Folder;
 
 pub use boards::Template;
+pub(crate) use displays::GENERATED_DISPLAY;
 pub use displays::SensorId;
 pub use sensors::SensorText;
 pub use tiles::NewTile;

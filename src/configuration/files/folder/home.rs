@@ -2,14 +2,14 @@
 //! user's original config files, and the passwords and certificates made for them.
 //!
 //! This file also names the files that keep such data, and tells which files have secrets. Those
-//! are saved with private permissions, and are left out when a system is shared.
+//! are saved with private permissions.
 
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
 use super::security::Security;
-use crate::conf::mosquitto::replace_secrets;
+use crate::conf::mosquitto::without_passwords;
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::files::localize::originals::Originals;
@@ -33,8 +33,7 @@ pub struct Home {
 
 /// Whether a file has a password, the hash of one, or a key.
 pub fn has_secrets(name: &str, text: &str) -> bool {
-    let has_secret_line =
-        || is_conf(name.as_ref()) && replace_secrets(text, |_| String::new()) != text;
+    let has_secret_line = || is_conf(name.as_ref()) && without_passwords(text) != text;
     [HOME_FILE, ORIGIN_FILE, LOGINS_FILE].iter().any(|file| Path::new(file).ends_with(name))
         || ["PRIVATE KEY", ":$6$", ":$7$", ":$argon2"].iter().any(|sign| text.contains(sign))
         || ["passw", "psk"].iter().any(|sign| name.contains(sign))

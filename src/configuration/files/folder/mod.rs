@@ -22,6 +22,7 @@ use twinboard_messaging::text::with_slashes;
 use self::home::Home;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
+use crate::conf::secrets::Secrets;
 use crate::files::discover::{Project, UnclearAddress};
 use crate::files::localize;
 
@@ -129,6 +130,18 @@ impl Folder {
             .originals
             .brokers
             .retain(|file, _| self.files.contains_key(file));
+    }
+
+    /// If the config files are copies: the secrets of the originals, which findings may mention.
+    pub fn secrets_of_originals(&self) -> Secrets {
+        let mut secrets = Secrets::default();
+        let Some(project) = &self.project else { return secrets };
+        for broker in &project.brokers {
+            secrets.add_public_name(&broker.name);
+        }
+        project.add_secrets_to(&mut secrets);
+        secrets.add_brokers(project.brokers.iter().map(|broker| &broker.conf.settings));
+        secrets
     }
 
     /// The text of [`SCENARIO_FILE`].

@@ -36,6 +36,7 @@ use crate::conf::reach::Login;
 use crate::conf::scenario::Condition;
 use crate::conf::scenario::SCENARIO_FILE;
 use crate::conf::scenario::builder::{NewBoard, ScenarioBuilder};
+use crate::conf::secrets::is_distinctive;
 use crate::files::discover::names::{plain, unique};
 use crate::files::discover::{Project, listed};
 
@@ -65,7 +66,13 @@ pub(crate) fn with_scenario(name: &str, project: &Project) -> Localized {
     let mut names: BTreeSet<_> = titles.iter().cloned().collect();
     for (address, port) in &outside {
         let shown = shown_address(address, &outside);
-        let name = unique(plain(&shown), |name| names.contains(name));
+        // A board's name goes into links and traces, and a value from `.env` must not.
+        let is_from_variable = project.variable_values().any(|value| {
+            is_distinctive(value)
+                && address.to_string().to_lowercase().contains(&value.to_lowercase())
+        });
+        let name = if is_from_variable { "remote".to_owned() } else { plain(&shown) };
+        let name = unique(name, |name| names.contains(name));
         copies.push(ConfCopy::of_text(
             &name,
             &format!("listener {port} 127.0.0.1\nallow_anonymous true\npersistence true\n"),

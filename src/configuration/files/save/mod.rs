@@ -3,7 +3,7 @@
 //! ```text
 //! in_place.rs          as they are, to a folder; or the changed lines, to the user's own files
 //! machines/            for real machines, with their addresses, passwords and certificates
-//! without_secrets.rs   for a link or a saved run that others may see
+//! without_secrets/     for a link or a saved run that others may see
 //! zip.rs               as one download, in the web version
 //! ```
 
@@ -12,5 +12,6 @@ pub mod in_place;
 pub mod machines;
 pub mod origin;
 mod summary;
-mod without_secrets;
+#[doc(hidden)]
+pub mod without_secrets;
 pub(crate) mod zip;

@@ -10,7 +10,7 @@ use twinboard_messaging::program::sensors::{SENSORS, preset};
 use twinboard_messaging::text::{counted, joined, shortened, visible};
 
 use super::origin::Texts;
-use crate::conf::mosquitto::replace_secrets;
+use crate::conf::mosquitto::without_passwords;
 use crate::conf::paths::is_conf;
 use crate::conf::scenario::SCENARIO_FILE;
 
@@ -154,7 +154,7 @@ fn changed_lines(old: &str, new: &str) -> Vec<String> {
 
 /// The summary may be on a projector, so a line with a secret shows only its first word.
 fn quoted(line: &str) -> String {
-    if replace_secrets(line, |_| String::new()).trim() != line {
+    if without_passwords(line).trim() != line {
         let first_word = line.split_whitespace().next().unwrap_or_default();
         return format!("\"{} …\"", shortened(first_word, MAX_LINE));
     }

@@ -12,6 +12,7 @@ mod topology;
 mod tests;
 
 use time::UtcOffset;
+use twinboard_configuration::conf::secrets::NOTICE;
 
 #[doc(hidden)]
 pub use self::svg::escape;
@@ -74,7 +75,7 @@ pub(super) fn page_with(
     page.steps(report);
     page.notes(report, account.unwrap_or(&Account::default()));
     page.text += &format!(
-        "<footer>Twinboard {}</footer>\n</main>\n</body>\n</html>\n",
+        "<footer>Twinboard {}. {NOTICE}</footer>\n</main>\n</body>\n</html>\n",
         env!("CARGO_PKG_VERSION")
     );
     page.text

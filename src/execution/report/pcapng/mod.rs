@@ -28,6 +28,7 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::{self, Direction};
 
@@ -68,6 +69,7 @@ impl PcapNg {
         let mut blocks = Vec::new();
         Block::section()
             .comment(truncated(scenario))
+            .comment(NOTICE)
             .option(APPLICATION, program.as_bytes())
             .write(&mut blocks);
         Self { blocks, ..Self::default() }

@@ -11,21 +11,25 @@
 //! with its files, so the run can be repeated on another machine. Secrets are removed from them.
 
 mod edits;
+mod placeholders;
 mod text;
 
 #[cfg(test)]
 mod tests;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use flate2::Crc;
 use thiserror::Error;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::conf::scenario::{Step, StepAction};
+use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::conf::{ConfError, Engine, EngineOverride, builtin};
 use twinboard_configuration::files::folder::{CheckedScenario, Folder};
 use twinboard_configuration::system::System;
 
+pub use self::placeholders::Placeholders;
 use super::timeline::Moment;
 
 /// The host name of simulated brokers. With the real one, the client id of a bridge without
@@ -48,6 +52,7 @@ pub struct RunSpec {
     pub checksum: Option<u32>,
     /// Whether the files of a built-in scenario have changed since the run was saved.
     pub is_changed: bool,
+    pub placeholders: Placeholders,
 }
 
 /// Where the scenario's files are.
@@ -108,9 +113,13 @@ pub enum RunSpecError {
 impl RunSpec {
     /// A run of the scenario's script with this seed.
     pub fn new(folder: Folder, seed: u64) -> Self {
-        let scenario = match Folder::builtin(&folder.name) {
-            Some(builtin) if builtin.files == folder.files => Source::Builtin(folder.name),
-            _ => Source::Files(folder.without_secrets()),
+        let (scenario, secrets) = match Folder::builtin(&folder.name) {
+            Some(builtin) if builtin.files == folder.files => (Source::Builtin(folder.name), None),
+            _ => {
+                let mut secrets = Secrets::default();
+                let public = folder.with_placeholders(&mut secrets);
+                (Source::Files(public), Some(Arc::new(secrets)))
+            }
         };
         Self {
             scenario,
@@ -120,6 +129,7 @@ impl RunSpec {
             moment: Moment::default(),
             checksum: None,
             is_changed: false,
+            placeholders: Placeholders(secrets),
         }
     }
 

@@ -94,6 +94,7 @@ fn the_file_has_this_text() {
     assert_eq!(
         head,
         "# A run of the scenario dual-board. Play it: twinboard replay FILE\n\
+         # Topics and payloads are included. Passwords, tokens and keys are not.\n\
          run = 1\nscenario = \"dual-board\"\n"
     );
     let (_, rest) = digest.split_once("\"\n").expect("the end of the digest");
@@ -298,4 +299,20 @@ fn a_released_run_stays_the_same_when_its_scenario_changes() {
             assert_eq!(timeline.checksum(), checksum, "{name} with the digest {saved:?}");
         }
     }
+}
+
+#[test]
+fn a_released_run_with_the_files_of_a_cluster_stays_the_same() {
+    let mut folder = Folder::builtin("cluster").expect("a built-in scenario");
+    folder.name = "own".to_owned();
+    let spec = RunSpec::new(folder, 3);
+    check_round_trip(&spec);
+    let released = spec.text().expect("a run").replace("handover = true\n", "");
+    let spec = RunSpec::read(&released).expect("a run");
+    check_round_trip(&spec);
+    let mut timeline = Timeline::new(Arc::new(spec.to_system().expect("a scenario")), spec);
+    let timeline = timeline.as_mut().expect("a run");
+    timeline.jump_to_time(Duration::from_secs(20));
+    let (.., checksum) = RELEASED_RUNS.iter().find(|(name, ..)| *name == "cluster").expect("a row");
+    assert_eq!(timeline.checksum(), *checksum);
 }

@@ -8,6 +8,7 @@
 //! run = 1
 //! scenario = "dual-board"
 //! digest = "1f0c94ab"                 # of a built-in scenario; others have `[files]` instead
+//! handover = true                     # only with a cluster: see `compat/cluster_runs.rs`
 //! seed = 7
 //! script = false                      # the steps below replace the script
 //! position = 311                      # what windows show first: this turn of the run,
@@ -42,6 +43,7 @@ use serde::Deserialize;
 use toml::Table;
 use twinboard_configuration::conf::scenario::write::quoted;
 use twinboard_configuration::conf::scenario::{PrivateStep, Step};
+use twinboard_configuration::conf::secrets::{NOTICE, is_placeholder};
 use twinboard_configuration::conf::{text_file, toml_error};
 use twinboard_configuration::files::folder::{CheckedScenario, Folder};
 use twinboard_messaging::program::console::Line;
@@ -49,8 +51,8 @@ use twinboard_messaging::program::keys::parse_seconds;
 use twinboard_messaging::random::Random;
 use twinboard_messaging::text::brief;
 
-use super::{ManualStep, RunSpec, RunSpecError, Source, digest, open};
-use crate::compat::digests;
+use super::{ManualStep, Placeholders, RunSpec, RunSpecError, Source, digest, open};
+use crate::compat::{cluster_runs, digests};
 use crate::run::timeline::Moment;
 
 /// The format version that this module writes and reads.
@@ -66,6 +68,8 @@ struct Raw {
     _version: u64,
     scenario: String,
     digest: Option<String>,
+    #[serde(default)]
+    handover: bool,
     #[serde(default)]
     seed: Random,
     #[serde(default = "yes")]
@@ -101,7 +105,7 @@ impl RunSpec {
     pub fn text(&self) -> Result<String, RunSpecError> {
         let name = self.scenario.name();
         Ok(format!(
-            "# A run of the scenario {name}. Play it: twinboard replay FILE\n{}",
+            "# A run of the scenario {name}. Play it: twinboard replay FILE\n# {NOTICE}\n{}",
             self.body()?
         ))
     }
@@ -151,11 +155,16 @@ impl RunSpec {
         Some((version, rest.split(is_end).next().unwrap_or(rest)))
     }
 
-    /// The TOML text of the run, without the comment in its first line.
+    /// The TOML text of the run, without the comments in its first lines.
     fn body(&self) -> Result<String, RunSpecError> {
         let mut text = format!("run = {VERSION}\nscenario = {}\n", quoted(self.scenario.name()));
         if let Source::Builtin(_) = &self.scenario {
             write_key(&mut text, "digest", &quoted(&digest(&self.scenario.folder()?)));
+        }
+        let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files);
+        let mut all_files = edits.chain([self.scenario.folder()?.files]);
+        if all_files.any(|files| cluster_runs::has_node(&files)) {
+            write_key(&mut text, "handover", "true");
         }
         // An integer of TOML is an `i64`, so a larger seed is written as a string.
         let is_large = i64::try_from(self.seed).is_err();
@@ -197,14 +206,17 @@ impl RunSpec {
         Ok(text)
     }
 
-    /// Fails if saving the run would reveal a password that was typed in the console. Such a
-    /// password cannot be replaced, because the files have only its hash. The `password` of a
-    /// program is in the saved files anyway.
+    /// Fails if saving the run would reveal a password in a console line. A
+    /// [`Timeline`](crate::run::timeline::Timeline) replaces those, but a program can add steps
+    /// itself. The `password` of a program is in the saved files anyway.
     fn refuse_passwords(&self) -> Result<(), RunSpecError> {
         let by_hand = self.manual_steps.iter().map(|step| &step.action);
         let actions = self.steps.iter().flatten().map(|step| &step.action).chain(by_hand);
         let lines = actions.filter_map(|action| Line::parse(&action.console_line()?).ok());
-        for password in lines.filter_map(|line| line.link.password) {
+        let passwords = lines.filter_map(|line| line.link.password);
+        for password in
+            passwords.filter(|password| !password.is_empty() && !is_placeholder(password))
+        {
             let key = format!("password = {}", quoted(&password));
             let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files);
             let mut files = edits.chain([self.scenario.folder()?.files]).flatten();
@@ -258,11 +270,16 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
     }
     let raw: Raw = toml::from_str(text).map_err(|why| invalid(&why))?;
     let earlier = digests::earlier_files(&raw.scenario, raw.digest.as_deref());
-    let scenario = match (raw.files, earlier) {
+    let mut scenario = match (raw.files, earlier) {
         (Some(files), _) => Source::Files(Folder::of(&raw.scenario, files)),
         (None, Some(folder)) => Source::Files(folder),
         (None, None) => Source::Builtin(raw.scenario),
     };
+    let migrate = |files| if raw.handover { files } else { cluster_runs::without_handover(files) };
+    let saved_files = scenario.folder()?.files;
+    if !raw.handover && cluster_runs::has_node(&saved_files) {
+        scenario = Source::Files(scenario.folder_with(migrate(saved_files))?);
+    }
     let is_changed = match (&scenario, raw.digest) {
         (Source::Builtin(_), Some(was)) => !digests::is_same(&was, &digest(&scenario.folder()?)),
         _ => false,
@@ -274,8 +291,10 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
     }
     let mut manual_steps = Vec::new();
     for (index, table) in raw.by_hand.into_iter().enumerate() {
-        let step = parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?;
-        if let Some(files) = step.edited_files() {
+        let mut step =
+            parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?;
+        if let Some(files) = step.edited_files().map(migrate) {
+            step.action = PrivateStep::Edit(files.clone()).into();
             checked = open(&scenario.folder_with(files)?)?;
         }
         manual_steps.push(step);
@@ -286,7 +305,8 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
     let seed = raw.seed.0;
     let moment = Moment { position: raw.position, at };
     let checksum = raw.checksum;
-    Ok(RunSpec { scenario, seed, steps, manual_steps, moment, checksum, is_changed })
+    let placeholders = Placeholders::default();
+    Ok(RunSpec { scenario, seed, steps, manual_steps, moment, checksum, is_changed, placeholders })
 }
 
 /// Reads one step. `which` names it in an error: "step 3".

@@ -232,7 +232,7 @@ impl Controller {
             self.change_system(system, &files)?;
             self.timeline.play_until(now);
         }
-        self.timeline.take_step(action);
+        self.timeline.take_step(action)?;
         self.shared = None;
         self.what_if = None;
         Ok(())
@@ -243,8 +243,16 @@ impl Controller {
     /// system that have a time.
     fn change_system(&mut self, system: Arc<System>, files: &Arc<Folder>) -> Result<(), String> {
         let is_lesson = files.files.contains_key(LESSON_FILE);
+        // The system of a lesson's run has its placeholders already.
+        let (system, files) = if is_lesson {
+            (system, Arc::clone(files))
+        } else {
+            let edited = self.timeline.spec.edit_without_secrets(system, files);
+            let (system, files) = edited.map_err(|why| why.to_string())?;
+            (system, Arc::new(files))
+        };
         if !is_lesson && self.timeline.takes_as_step(&system) {
-            self.timeline.edit(system, Arc::clone(files));
+            self.timeline.edit(system, files);
             self.shared = None;
             self.what_if = None;
             return Ok(());
@@ -260,15 +268,18 @@ impl Controller {
         let manual_steps = old.manual_steps.iter().filter(is_possible);
         // The turns of the new run have other numbers.
         let manual_steps = manual_steps.map(|step| ManualStep { after_turn: 0, ..step.clone() });
-        let spec = RunSpec {
+        let mut spec = RunSpec {
             manual_steps: manual_steps.collect(),
             steps: if is_lesson {
                 Some(system.steps.iter().filter(|step| step.at.is_some()).cloned().collect())
             } else {
                 old.steps.clone()
             },
-            ..RunSpec::new(Folder::clone(files), old.seed)
+            ..RunSpec::new(Folder::clone(&files), old.seed)
         };
+        if !is_lesson {
+            spec.keep_placeholders_of(old, &files);
+        }
         let now = self.timeline.moment().at;
         self.replace(Timeline::new(system, spec)?);
         if !is_lesson {

@@ -36,8 +36,9 @@ impl Timeline {
         self.script().is_some() && !before.eq(after)
     }
 
+    /// The system and the files must be without secrets.
     pub(super) fn edit(&mut self, system: Arc<System>, files: Arc<Folder>) {
-        let step = PrivateStep::Edit(files.without_secrets().files);
+        let step = PrivateStep::Edit(files.files.clone());
         self.add_step(step.into(), Command::ChangeSystem(system, files));
     }
 

@@ -285,18 +285,19 @@ impl Timeline {
     /// # Errors
     /// When no step of a script can send this command.
     pub fn command(&mut self, command: &Command) -> Result<(), String> {
-        self.take_step(to_step_action(command, self.system())?);
-        Ok(())
+        self.take_step(to_step_action(command, self.system())?)
     }
 
     /// Like [`Self::command`], for the action of a step.
-    fn take_step(&mut self, action: StepAction) {
+    fn take_step(&mut self, action: StepAction) -> Result<(), String> {
+        let action = self.spec.step_without_secrets(action).map_err(|why| why.to_string())?;
         // The editor has the last files, so a step in the past must not remove their edit.
         if let Some((system, files)) = self.run.later_edit() {
             self.edit(system, files);
         }
         let command = to_command(&action);
         self.add_step(action, command);
+        Ok(())
     }
 
     fn add_step(&mut self, action: StepAction, command: Command) {

@@ -3,7 +3,7 @@
 //! [mosquitto_pub(1) and mosquitto_sub(1), version 2]
 
 use super::Tool::{self, Pub, Sub};
-use crate::program::passwords;
+use crate::program::public_words::{self, HIDDEN, Private};
 use crate::text::{aligned, shortened};
 
 /// The longest line, in bytes.
@@ -175,19 +175,41 @@ pub(crate) fn is_tool(word: &str) -> bool {
     tool(word).is_some()
 }
 
-/// The line with each password replaced by what `new` returns for it; none if it has no password.
-pub fn replace_passwords(line: &str, new: &mut impl FnMut(&str) -> String) -> Option<String> {
-    let old = words(line).ok()?;
-    if passwords::hide(&old) == old {
-        return None;
+/// The names of the values that follow a flag, such as `TOPIC`; none for an unknown flag.
+pub(crate) fn value_names(flag: &str) -> impl Iterator<Item = &'static str> + use<> {
+    let found =
+        FLAGS.iter().find(|known| !flag.is_empty() && [known.short, known.long].contains(&flag));
+    found.map_or("", |flag| flag.values).split_whitespace()
+}
+
+/// The line with each private word replaced by what `new` returns for it, and without a comment.
+pub fn replace_secrets(line: &str, new: &mut impl FnMut(Private, &str) -> String) -> String {
+    match words(line) {
+        Ok(old) => with_words(line, &old, &public_words::replace(&old, new)),
+        Err(_) => new(Private::Argument, line),
     }
-    shlex::try_join(passwords::replace(&old, new).iter().map(String::as_str)).ok()
 }
 
 /// A line as it can be shown and reported.
 pub fn without_passwords(line: &str) -> String {
-    replace_passwords(line, &mut |_| passwords::HIDDEN.to_owned())
-        .unwrap_or_else(|| line.to_owned())
+    match words(line) {
+        Ok(old) => with_words(line, &old, &public_words::hide(&old)),
+        Err(_) => HIDDEN.to_owned(),
+    }
+}
+
+/// Whether a line may have a password or a token.
+pub fn has_secrets(line: &str) -> bool {
+    !words(line).is_ok_and(|words| public_words::hide(&words) == words)
+}
+
+/// The line that has the `new` words. It stays as it was typed if that has nothing else.
+fn with_words(line: &str, old: &[String], new: &[String]) -> String {
+    let has_comment = words(&line.replace('#', "_")).map(|all| all.len()) != Ok(old.len());
+    if new == old && !has_comment {
+        return line.to_owned();
+    }
+    shlex::try_join(new.iter().map(String::as_str)).unwrap_or_else(|_| HIDDEN.to_owned())
 }
 
 fn tool(word: &str) -> Option<Tool> {

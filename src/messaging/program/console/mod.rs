@@ -16,8 +16,8 @@ mod tests;
 use std::sync::Arc;
 
 use self::client::Client;
-pub(crate) use self::flags::is_tool;
-pub use self::flags::{help, replace_passwords, without_passwords};
+pub use self::flags::{has_secrets, help, replace_secrets, without_passwords};
+pub(crate) use self::flags::{is_tool, value_names};
 pub use self::line::{Line, Work};
 pub use self::progress::SubscriberProgress;
 use super::kind::{Facts, Kind, Window, start};

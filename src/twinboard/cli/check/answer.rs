@@ -51,7 +51,7 @@ type Found = (Finding, Option<Fix>);
 /// Prints the whole answer. `allowed` is the number of findings that are silenced.
 pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, review: &Review<'_>) {
     let checked = review.checked;
-    output::out_wrapped(&as_lines(checked.unfilled.clone()));
+    output::out_wrapped(&checked.public(&as_lines(checked.unfilled.clone())));
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     let ignored = take_ignored_lines(&mut found, &nodes);
     found.sort_by_key(|(finding, _)| finding.harm());
@@ -64,7 +64,11 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     let loss_texts = texts_of_losses(&losses, &findings, advised, review);
     match nodes[..] {
         [broker] if findings.is_empty() && loss_texts.table.is_empty() => {
-            output::out_wrapped(&short_facts(broker, &loss_texts.trade_offs, checked));
+            output::out_wrapped(&checked.public(&short_facts(
+                broker,
+                &loss_texts.trade_offs,
+                checked,
+            )));
         }
         _ => {
             print_sections(&found, absent.as_ref(), &nodes, &loss_texts, checked);
@@ -74,10 +78,10 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
             let is_obvious = matches!(nodes[..], [only] if only.conf.site().is_some_and(is_named));
             let brokers = checked.found.iter().filter(|_| !is_obvious).cloned();
             let said = Said { unreadable, versions: loss_texts.has_rows };
-            output::out_wrapped(&as_lines(brokers.chain(checked.facts(&said))));
+            output::out_wrapped(&checked.public(&as_lines(brokers.chain(checked.facts(&said)))));
         }
     }
-    output::out_wrapped(&as_lines(ignored));
+    output::out_wrapped(&checked.public(&as_lines(ignored)));
 
     let lossy: usize = losses.iter().map(Losses::count).sum();
     let mut more = String::new();
@@ -92,7 +96,7 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     if unseen > 0 && findings.is_empty() {
         more += &format!("; the config of {} was not seen", counted(unseen, "broker"));
     }
-    output::out_wrapped(&findings::summary(&findings, checked.file_count, &more));
+    output::out_wrapped(&checked.public(&findings::summary(&findings, checked.file_count, &more)));
 }
 
 /// Takes out the notes on options that only Twinboard ignores, in the files of real mosquittos.
@@ -148,10 +152,10 @@ fn print_sections(
         is_serious(found) || edits_of(found).is_some_and(|edits| serious_fixes.contains(edits))
     });
     print_findings(&serious, checked);
-    output::out_wrapped(&format!("{early_ports}{table}"));
+    output::out_wrapped(&checked.public(&format!("{early_ports}{table}")));
     print_findings(&minor, checked);
     print_entries((absent.map(AbsentFiles::entry).into_iter().collect(), String::new()), checked);
-    output::out_wrapped(&format!("{late_ports}{trade_offs}"));
+    output::out_wrapped(&checked.public(&format!("{late_ports}{trade_offs}")));
 }
 
 /// What the answer says about lost messages. At most one of the two texts is not empty.
@@ -272,7 +276,7 @@ fn print_findings(found: &[&Found], checked: &Checked) {
 
 fn print_entries((entries, rest): (Vec<Entry<'_>>, String), checked: &Checked) {
     let Some(width) = terminal::width() else {
-        return output::out_lines(findings::list((entries, rest)));
+        return output::out_lines(checked.public(&findings::list((entries, rest))));
     };
     let has_colours = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let renderer =
@@ -281,9 +285,9 @@ fn print_entries((entries, rest): (Vec<Entry<'_>>, String), checked: &Checked) {
     for entry in entries {
         let text = annotated(&entry, checked.quote(entry.finding), &renderer, width);
         // `annotated` escapes all texts, so the only control characters are those of the colours.
-        output::out_data(&(text + "\n\n"));
+        output::out_data(&(checked.public(&text) + "\n\n"));
     }
-    output::out_lines(rest);
+    output::out_lines(checked.public(&rest));
 }
 
 /// A finding as a compiler shows it: one sentence, the line with a mark below it, and the fix.

@@ -15,7 +15,7 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum};
 use twinboard_configuration::files::folder::transaction::Contents;
 use twinboard_configuration::lint::{
-    self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity, System,
+    self, Advised, AllowComments, CHECKS, Depth, Finding, Fix, Said, Severity,
 };
 use twinboard_execution::report;
 use twinboard_messaging::mqtt::Topic;
@@ -104,9 +104,9 @@ pub(crate) fn check(check: &Check) -> ExitCode {
         if let Some(line) = &checked.unfilled {
             output::err_wrapped(&(visible(line) + "\n"));
         }
-        let status = print_routes(&checked.systems, topic, check.format);
+        let status = print_routes(&checked, topic, check.format);
         for line in checked.found.iter().cloned().chain(checked.facts(&Said::default())) {
-            output::err_wrapped(&(visible(line) + "\n"));
+            output::err_wrapped(&(visible(checked.public(&line)) + "\n"));
         }
         return status;
     }
@@ -127,7 +127,7 @@ fn print_findings(check: &Check, mut checked: Checked) -> ExitCode {
         Format::Text => answer::print(shown, &advised, allowed, &review),
         Format::Json => {
             let findings: Vec<_> = shown.into_iter().map(|(finding, _)| finding).collect();
-            output::out_data(&report::json(&findings));
+            output::out_data(&checked.public(&report::json(&findings)));
         }
     }
     if has_problems { ExitCode::FAILURE } else { ExitCode::SUCCESS }
@@ -189,7 +189,8 @@ impl Check {
 }
 
 /// Prints where a message goes. The exit status is 1 if the files have mistakes, else 0.
-fn print_routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
+fn print_routes(checked: &Checked, topic: &Topic, format: Format) -> ExitCode {
+    let systems = &checked.systems;
     let mut routes: Vec<_> =
         systems.iter().flat_map(|system| lint::routes_of(system, topic)).collect();
     match format {
@@ -202,7 +203,7 @@ fn print_routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
                 })
                 .collect();
             for finding in &obstacles {
-                errln!("{finding}");
+                errln!("{}", checked.public(&finding.to_string()));
             }
             if !obstacles.is_empty() {
                 errln!(
@@ -212,12 +213,14 @@ fn print_routes(systems: &[System], topic: &Topic, format: Format) -> ExitCode {
             }
             // The reader wants to know first in which direction the message arrives.
             routes.sort_by_key(|route| (route.arrivals.is_empty(), route.clients.is_empty()));
-            output::out_wrapped(&report::routes::text(&routes));
+            output::out_wrapped(&checked.public(&report::routes::text(&routes)));
         }
-        Format::Json => output::out_data(&report::json(&routes)),
+        Format::Json => output::out_data(&checked.public(&report::json(&routes))),
     }
     let mut mistakes = systems.iter().flat_map(|system| &system.mistakes).peekable();
     let has_mistakes = mistakes.peek().is_some();
-    mistakes.for_each(output::mistake);
+    for mistake in mistakes {
+        output::err_lines(checked.public(&format!("{mistake}\n")));
+    }
     if has_mistakes { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }

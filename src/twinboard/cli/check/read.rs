@@ -6,21 +6,21 @@
 //! The texts are kept, to quote the line of a finding, to find comments such as
 //! `# twinboard: allow ID`, and to apply fixes in memory.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use twinboard_configuration::conf::advice::allow::{AllowedLine, allowed_lines};
 use twinboard_configuration::conf::builtin;
-use twinboard_configuration::conf::mosquitto::{Config, without_passwords};
+use twinboard_configuration::conf::mosquitto::Config;
 use twinboard_configuration::conf::nearest::nearest;
-use twinboard_configuration::conf::paths::{is_conf, name};
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
+use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::conf::{ConfError, Mistake, text_file};
-use twinboard_configuration::files::discover::compose::is_compose;
 use twinboard_configuration::files::discover::{Choices, Project};
-use twinboard_configuration::files::folder::home::has_secrets;
 use twinboard_configuration::files::folder::transaction::{Contents, real};
 use twinboard_configuration::files::folder::{Folder, is_scenario};
+use twinboard_configuration::files::save::without_secrets::public_line;
 use twinboard_configuration::lint::{self, Finding, Said, System};
 use twinboard_messaging::broker::transport::Certificate;
 use twinboard_messaging::net::tls;
@@ -45,6 +45,8 @@ pub(super) struct Checked {
     pub texts: BTreeMap<String, Text>,
     /// How often the brokers read each config file, by its path with all links followed.
     pub readers: BTreeMap<PathBuf, usize>,
+    /// Printing gives them their placeholders.
+    secrets: RefCell<Secrets>,
 }
 
 /// A file that a finding can name.
@@ -99,6 +101,12 @@ impl Checked {
         for node in checked.systems.iter_mut().flat_map(|system| &mut system.nodes) {
             check_certificates(&mut node.conf);
         }
+        let secrets = checked.secrets.get_mut();
+        let nodes = checked.systems.iter().flat_map(|system| &system.nodes);
+        for node in nodes.clone() {
+            secrets.add_public_name(&node.name);
+        }
+        secrets.add_brokers(nodes.map(|node| &node.conf.settings));
         checked
     }
 
@@ -128,6 +136,7 @@ impl Checked {
     fn add_project_files(&mut self, project: &Project, paths: &[&Path]) {
         let named_files = paths.iter().filter(|path| !path.is_dir()).count();
         self.file_count += project.brokers.len().max(named_files);
+        project.add_secrets_to(self.secrets.get_mut());
         self.found = project.found();
         self.unfilled = project.unfilled();
         self.remarks = project.remarks();
@@ -168,23 +177,15 @@ impl Checked {
         }
     }
 
+    /// A part of the answer, without the secrets of the files.
+    pub(super) fn public(&self, text: &str) -> String {
+        self.secrets.borrow_mut().hide_in_report(text)
+    }
+
     /// The line of a finding, unless it may show a secret.
     pub(super) fn quote(&self, finding: &Finding) -> Option<String> {
-        let line =
-            self.texts.get(&finding.file)?.text.lines().nth(finding.line?.checked_sub(1)?)?;
-        let path = Path::new(&finding.file);
-        // Any line of a password file may be a password, and the file may have any name.
-        let is_of_acl = ["topic ", "pattern ", "user "].iter().any(|word| line.starts_with(word));
-        if !(is_conf(path) || is_compose(name(path)) || path.ends_with(SCENARIO_FILE) || is_of_acl)
-        {
-            return None;
-        }
-        let masked = if is_conf(path) { without_passwords(line) } else { line.to_owned() };
-        if masked != line {
-            return Some(masked);
-        }
-        let names_a_secret = line.to_lowercase().replace("password_file", "").contains("passw");
-        if names_a_secret || has_secrets(name(path), line) { None } else { Some(masked) }
+        let text = &self.texts.get(&finding.file)?.text;
+        public_line(Path::new(&finding.file), text, finding.line?, &mut self.secrets.borrow_mut())
     }
 
     /// The lines for which comments hide findings.
@@ -271,6 +272,11 @@ mod tests {
             ("a.conf", "lisener 1", Some("lisener 1")),
             ("a.conf", "remote_password hidden", Some("remote_password ***")),
             ("a.conf", "remote_username u remote_password hidden", None),
+            ("a.conf", "listener 1 # hidden", Some("listener 1")),
+            ("scenario.toml", "board = [{ program = [{ command = ['a', 'hidden'] }] }]", None),
+            ("compose.yaml", "    command: a --token hidden", None),
+            ("compose.yaml", "      - 1883:1883", Some("      - 1883:1883")),
+            ("rules", "user hidden", None),
             ("rules", "topic reed a", Some("topic reed a")),
             ("users", "alice:hidden", None),
             ("users", "bob hidden", None),

@@ -13,6 +13,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use time::UtcOffset;
+use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
 use twinboard_configuration::system::System;
 use twinboard_execution::report::detail::{Detail, Topology};
 use twinboard_execution::report::history::RunHistory;
@@ -23,7 +24,7 @@ use twinboard_execution::verdict::Ruling;
 use super::real_system::RealSystem;
 use super::trace_files::{TraceFiles, TraceSink};
 use crate::cli::overwriting::Output;
-use crate::cli::process::output;
+use crate::cli::process::output::{self, errln};
 use crate::cli::process::terminal;
 
 /// Options for the report and the trace of a run.
@@ -82,7 +83,7 @@ impl ReportArgs {
         let history = if needs_history { Some(RunHistory::default()) } else { None };
         let header = Header::new(&system.name, offset.map_or(0, UtcOffset::whole_seconds));
         let is_simulated = offset.is_none();
-        self.trace_files.open(&header, history, is_simulated)
+        self.trace_files.open(&header, &system.secrets(), history, is_simulated)
     }
 
     /// Writes the report. The exit status is 0 when all expectations were met, 1 when not, 3 when
@@ -97,7 +98,8 @@ impl ReportArgs {
     ) -> anyhow::Result<ExitCode> {
         real.judge(&mut report);
         let width = if self.output.is_none() { terminal::width() } else { None };
-        self.write(&mut report, system, history, offset, |format, report| match format {
+        let secrets = supplement.secrets.clone();
+        self.write(&mut report, system, secrets, history, offset, |format, report| match format {
             Format::Text => {
                 format!("{}{}\n", report.text_with(&supplement, width).trim_end(), real.caveat())
             }
@@ -120,11 +122,12 @@ impl ReportArgs {
         checked.with_context(|| format!("{} cannot be written", path.display()))
     }
 
-    /// Adds the history to a report, and writes what `render` makes of it.
+    /// Adds the history to a report, and writes what `render` makes of it, without secrets.
     pub(in crate::cli) fn write(
         &self,
         report: &mut Report,
         system: &System,
+        mut secrets: Secrets,
         history: Option<RunHistory>,
         offset: UtcOffset,
         render: impl FnOnce(Format, &Report) -> String,
@@ -134,7 +137,7 @@ impl ReportArgs {
             report.detail =
                 history.as_ref().map(|history| Detail::new(&system.title, topology, history));
         }
-        let mut text = render(self.report, report);
+        let mut text = secrets.hide_in_report(&render(self.report, report));
         let mut paths = String::new();
         if let Some(mut history) = history
             && self.paths
@@ -142,6 +145,10 @@ impl ReportArgs {
             // Whether a message is lost also depends on the time after the last packet.
             history.ledger.advance_time(Duration::from_secs_f64(report.seconds));
             paths.extend(message_path::texts(&history.ledger, offset, |_| true));
+        }
+        let paths = secrets.hide_in_report(&paths);
+        if self.output.is_some() || !self.is_text() {
+            errln!("note on the report: {NOTICE}");
         }
         match self.report {
             Format::Text => text = paths + &text,

@@ -290,13 +290,14 @@ fn failed_parts(snapshot: &Snapshot) -> Vec<ExpectationReport> {
 /// Prints the end of what the user's programs have printed.
 pub(in crate::cli) fn print_output(snapshot: &Snapshot) {
     const LINES: usize = 10;
+    let mut secrets = snapshot.secrets();
     for (name, program) in snapshot.lab.live.iter().flat_map(|live| &live.programs) {
         let lines = program.last_lines(LINES);
         if program.has_printed {
             errln!();
             errln!("  The last output of {name}:");
             for line in &lines {
-                errln!("    {line}");
+                errln!("    {}", secrets.hide_in_report(line));
             }
         }
     }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use parking_lot::Mutex;
+use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
+use twinboard_execution::report::format::WithoutSecrets;
 use twinboard_execution::report::history::RunHistory;
 use twinboard_execution::report::jsonl::Header;
 use twinboard_execution::report::pcapng::PcapNg;
@@ -44,16 +46,19 @@ impl TraceFiles {
     pub(crate) fn open(
         &self,
         header: &Header,
+        secrets: &Secrets,
         history: Option<RunHistory>,
         blocking: bool,
     ) -> anyhow::Result<TraceSink> {
         let mut recorders = Vec::new();
         if let Some(path) = &self.trace {
-            recorders.push(Recorder::start(path, Box::new(header.clone()), blocking)?);
+            let format = WithoutSecrets { format: header.clone(), secrets: secrets.clone() };
+            recorders.push(Recorder::start(path, Box::new(format), blocking)?);
         }
         if let Some(path) = &self.pcapng {
-            let format = Box::new(PcapNg::new(&header.scenario));
-            recorders.push(Recorder::start(path, format, blocking)?);
+            let format = PcapNg::new(&header.scenario);
+            let format = WithoutSecrets { format, secrets: secrets.clone() };
+            recorders.push(Recorder::start(path, Box::new(format), blocking)?);
         }
         Ok(TraceSink(Arc::new(Mutex::new(SinkState { recorders, history }))))
     }
@@ -85,6 +90,9 @@ impl TraceSink {
             let mut state = self.0.lock();
             (std::mem::take(&mut state.recorders), state.history.take())
         };
+        if !recorders.is_empty() {
+            errln!("note on the trace: {NOTICE}");
+        }
         for recorder in recorders {
             if let Err(error) = recorder.finish() {
                 errln!("twinboard: the trace is incomplete: {error}");

@@ -38,6 +38,7 @@ use qrcode::QrCode;
 use qrcode::render::unicode;
 use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::report::html::{escape, handout};
@@ -113,6 +114,7 @@ fn write_site(
     let megabytes = site::write(page_folder, &folders, output)?.div_ceil(1_000_000);
     let output = visible(output.display());
     outln!("Wrote the site to {output}. A visitor loads less than {megabytes} MB.");
+    outln!("{NOTICE}");
     outln!(
         "A lesson has its own address, for example {0}/, and its handout is at {0}/handout/",
         builtin::LESSONS[0].0

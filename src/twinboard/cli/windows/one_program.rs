@@ -158,7 +158,7 @@ impl Start<'_> {
         let Self { args, system, data, offset, changed, reads_input, has_window } = self;
         let _lock = data.lock_within(crate::cli::data::KILLED_PROCESS_TIMEOUT)?;
         let header = Header::new(&system.name, offset.whole_seconds());
-        let trace = args.trace_files.open(&header, None, false)?;
+        let trace = args.trace_files.open(&header, &system.secrets(), None, false)?;
         let (_, name, program) = system.programs().next().context("the program is missing")?;
         let (pipe, mut to_pipe) = SensorPipe::new(name.clone(), &program.setup, has_window)?;
         let mut to_trace = trace.listener();

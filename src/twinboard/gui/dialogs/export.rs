@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crossbeam_channel::Receiver;
 use egui::{Align2, ColorImage, Rect, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_execution::report::export;
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::joined;
@@ -171,7 +172,7 @@ impl Export {
         controls::remark(
             ui,
             format!(
-                "The files cover {}. The picture shows the present moment.",
+                "The files cover {}. {NOTICE} The picture shows the present moment.",
                 export::coverage(snapshot)
             ),
         );

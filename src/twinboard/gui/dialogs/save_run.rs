@@ -5,6 +5,7 @@
 use std::path::PathBuf;
 
 use egui::{Label, RichText, Ui};
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::{RunControl, RunStatus, Shared};
 
@@ -38,6 +39,7 @@ impl SaveRun {
                  replay repeats the run exactly.",
                 status.seed
             ));
+            controls::remark(ui, NOTICE);
             match &status.shared {
                 None => {
                     ui.label("Writing…");

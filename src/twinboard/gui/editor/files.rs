@@ -94,7 +94,9 @@ impl Source {
         let examined =
             lint::check_for_lab(&lint::System::of_scenario(&opened), lint::Depth::Messages);
         let findings = examined.findings().into();
-        let mut system = System { findings, ..System::build(&folder.name, opened)? };
+        let secrets_of_originals = folder.secrets_of_originals().into();
+        let mut system =
+            System { findings, secrets_of_originals, ..System::build(&folder.name, opened)? };
         if let Some(project) = &folder.project {
             // The copies have none of the real ports, logins and wrong lines.
             let real = lint::System::of_project(project);

@@ -3,6 +3,7 @@
 
 use egui::{Align2, Id, Rect, ThemePreference, Ui, vec2};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::CableState;
 use twinboard_messaging::text::{shortened, visible};
@@ -421,8 +422,7 @@ impl Lab {
             Entry::Share => match self.editor.link() {
                 Ok(link) => {
                     ui.ctx().copy_text(link);
-                    let text = "Copied a link that opens this system in a browser, \
-                                without its passwords.";
+                    let text = format!("Copied a link that opens this system. {NOTICE}");
                     self.line.confirm(ui, text);
                 }
                 Err(why) => self.line.failure = Some(why),

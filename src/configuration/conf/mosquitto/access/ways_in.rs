@@ -12,7 +12,7 @@ use twinboard_messaging::broker::{Access, Settings};
 
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::reader::ConfReader;
-use crate::conf::mosquitto::{Config, Listener, standby};
+use crate::conf::mosquitto::{Config, Listener, cluster, standby};
 
 /// How a broker is started with real ports. Each variant also has the refusals of those above it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,10 +143,10 @@ fn open_cluster_links(conf: &Config) -> Found {
         "this node {restriction}, but without a secret any program that reaches its UDP port could \
          join the cluster, and publish here"
     );
-    let help = "add the same `cluster_secret TEXT` at all nodes; in a TOML file, that is \
-                `secret = \"TEXT\"` in `[[cluster]]`";
-    let line = line_of(conf, &["cluster_listener", "cluster_node", "cluster_seeds"])?;
-    Some((line, Mistake::new(what).with_help(help)))
+    // Each option of a cluster makes the broker a node.
+    let lines = conf.lines.options.iter().filter(|(option, _)| option.starts_with("cluster_"));
+    let first_line = lines.map(|(_, line)| *line).min()?;
+    Some((first_line, Mistake::new(what).with_help(cluster::ADD_SECRET)))
 }
 
 /// In the Lab, a split is the subject, so the default `alone` needs no line there.

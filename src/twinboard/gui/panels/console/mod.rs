@@ -51,13 +51,9 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    /// The lines with a button, except those that have a password.
+    /// The lines with a button, except those that have a password or a token.
     pub(crate) fn lines_to_save(&self) -> Vec<String> {
-        self.kept
-            .iter()
-            .filter(|line| console::without_passwords(line) == **line)
-            .cloned()
-            .collect()
+        self.kept.iter().filter(|line| !console::has_secrets(line)).cloned().collect()
     }
 
     /// Shows the tab in all of `ui`.
