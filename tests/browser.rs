@@ -342,6 +342,17 @@ fn a_static_site_opens_lessons_and_handouts_below_a_path() {
 }
 
 #[test]
+fn open_leads_to_another_system() {
+    let (_server, address, _turn) = serve();
+    let chromium = Chromium::start([1340, 1060]);
+    chromium.open(&address);
+    chromium.wait_for("/title", |title| title == RIGHT);
+    chromium.touch("Open");
+    chromium.touch_last(&["Open", "Open Cluster"]);
+    chromium.wait_for("/title", |title| title.starts_with("Cluster: "));
+}
+
+#[test]
 fn a_reload_keeps_the_edits_and_the_size() {
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start([1340, 1060]);

@@ -2,11 +2,12 @@
 //! writes them as times of day, and lets real time go on between two snapshots, so that a countdown
 //! needs no new snapshot.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use time::OffsetDateTime;
 use twinboard_execution::trace::wall_clock::WallClock;
 use twinboard_execution::world::Snapshot;
+use web_time::Instant;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Clock {
