@@ -31,6 +31,8 @@ pub enum Event {
     SessionUnreachable { client: ClientId, nodes: Vec<String> },
     /// A session is discarded with its queue, because its client has got a new one at another node.
     SessionLost { client: ClientId, node: String, queued: usize },
+    /// What waited for another node of the cluster is discarded, because its session has expired.
+    NodeQueueLost { client: ClientId, queued: usize },
     /// Trace: a message was published, with its topic on this broker. The broker's statistics under
     /// `$SYS` are left out; only their delivery to subscribers is reported.
     Published {
@@ -123,6 +125,7 @@ impl Event {
             | Self::SessionMoved { client, .. }
             | Self::SessionUnreachable { client, .. }
             | Self::SessionLost { client, .. }
+            | Self::NodeQueueLost { client, .. }
             | Self::TakenOut { client, .. }
             | Self::Queued { client, .. }
             | Self::Sent { client, .. }
@@ -156,6 +159,7 @@ impl Event {
         | Self::SessionMoved { client, .. }
         | Self::SessionUnreachable { client, .. }
         | Self::SessionLost { client, .. }
+        | Self::NodeQueueLost { client, .. }
         | Self::TakenOut { client, .. }
         | Self::Queued { client, .. }
         | Self::Sent { client, .. }
@@ -287,6 +291,10 @@ impl fmt::Display for Event {
                     f,
                     "discarded the session of {client} with {messages}: it has a new one at {node}"
                 )
+            }
+            Self::NodeQueueLost { client, queued } => {
+                let messages = counted(queued, "queued message");
+                write!(f, "discarded {messages} for {client}: that node has not come back")
             }
             Self::TooSlow { client } => {
                 write!(f, "{client} reads too slowly: publishers do not wait for it any more")

@@ -425,8 +425,8 @@ impl AccessSection<'_> {
     ) -> Mistake {
         if reader.config.has_security_plugin() {
             let what =
-                "the authentication plugin is ignored, so Twinboard's broker refuses all clients";
-            let help = "to try the file here, add a `password_file`";
+                "Twinboard does not load the plugin, and without it the broker refuses all clients";
+            let help = "to try the file here, write a `password_file` in place of the plugin";
             return Mistake::new(what).with_help(help).with_kind(MistakeKind::Unsupported);
         }
         let subject = match only_at {

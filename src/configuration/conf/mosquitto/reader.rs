@@ -298,6 +298,8 @@ impl<'a> ConfReader<'a> {
                 let what = if option.loads_plugin() && is_for_store {
                     "Twinboard does not load this plugin, and saves the broker's state itself"
                         .to_owned()
+                } else if option.loads_plugin() {
+                    "Twinboard does not load this plugin".to_owned()
                 } else {
                     format!("`{}` is ignored: Twinboard does not support it", line.name())
                 };

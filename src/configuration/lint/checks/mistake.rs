@@ -291,7 +291,7 @@ mod tests {
         expect(
             &UNSUPPORTED,
             "listener 8883 localhost\nplugin /x.so\nallow_anonymous true\n",
-            &["a.conf:2 note: `plugin` is ignored: Twinboard does not support it: `plugin /x.so`"],
+            &["a.conf:2 note: Twinboard does not load this plugin: `plugin /x.so`"],
         );
     }
 }

@@ -421,6 +421,7 @@ fn is_problem(event: &BrokerEvent) -> bool {
         BrokerEvent::Refused { .. }
         | BrokerEvent::SessionExpired { .. }
         | BrokerEvent::SessionLost { .. }
+        | BrokerEvent::NodeQueueLost { .. }
         | BrokerEvent::TooSlow { .. }
         | BrokerEvent::RemoteForgot { .. }
         | BrokerEvent::SubscriptionRefused { .. }

@@ -512,6 +512,21 @@ impl Broker {
         self.emit_event(Event::SessionLost { client, node: node.to_owned(), queued });
     }
 
+    /// Logs and counts what waits in an expiring session, if that belongs to another node. The copies
+    /// for shared subscriptions go to other members.
+    pub(in crate::broker) fn report_lost_queue_of_node(&mut self, key: SessionKey) {
+        let session = &self.sessions[key];
+        if self.settings.cluster.is_none() || !session.outgoing.for_peer {
+            return;
+        }
+        let waiting = session.outgoing.undelivered(self.now).into_iter();
+        let queued = waiting.filter(|delivery| delivery.subscription_ids.is_empty()).count();
+        if queued > 0 {
+            self.counters.dropped += queued as u64;
+            self.emit_event(Event::NodeQueueLost { client: session.client.clone(), queued });
+        }
+    }
+
     /// Ends the session of a client that has a newer one at another node. If it came back later, it would get what waits
     /// here after newer messages.
     fn end_moved_session(&mut self, key: SessionKey) {

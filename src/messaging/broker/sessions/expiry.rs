@@ -78,6 +78,7 @@ impl Broker {
     /// Ends a session, and reports that as its expiry.
     fn expire_session(&mut self, key: SessionKey) {
         let client = self.sessions[key].client.clone();
+        self.report_lost_queue_of_node(key);
         self.end_expired_session(key);
         self.counters.expired += 1;
         self.emit_event(Event::SessionExpired { client });

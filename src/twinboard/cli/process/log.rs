@@ -174,6 +174,7 @@ fn log_type(event: &Event) -> LogType {
         | Event::Dropped { .. }
         | Event::SessionUnreachable { .. }
         | Event::SessionLost { .. }
+        | Event::NodeQueueLost { .. }
         | Event::RemoteForgot { .. }
         | Event::SubscriptionRefused { .. } => LogType::Warning,
         Event::StoreFails { .. } => LogType::Error,

@@ -132,6 +132,7 @@ fn broker_text(event: &broker::Event) -> (String, Level) {
         | E::Dropped { reason: DropReason::Away, .. } => Level::Warn,
         E::Refused { .. }
         | E::SessionLost { .. }
+        | E::NodeQueueLost { .. }
         | E::Dropped { .. }
         | E::BridgeDown { .. }
         | E::SubscriptionRefused { .. }

@@ -295,12 +295,13 @@ fn after_a_partition_only_the_newer_connection_of_a_client_is_left() {
 
 #[test]
 fn a_node_that_was_killed_gets_what_it_missed_for_an_hour() {
-    for (away, expected) in [(secs(3000), &["x"][..]), (secs(3700), &[])] {
+    for (away, expected, dropped) in [(secs(3000), &["x"][..], 0), (secs(3700), &[], 1)] {
         let mut nodes = Nodes::of(2);
         nodes.subscriber("a", 0, "t");
         nodes.kill(0);
         nodes.publish(1, publish("t", "x", Q1, 1));
         nodes.wait(away);
+        assert_eq!(nodes.brokers[1].broker.as_ref().expect("it runs").counters.dropped, dropped);
         nodes.start(0);
         nodes.connect("a", 0, KEEP_SESSION);
         nodes.wait(secs(10));

@@ -118,6 +118,7 @@ fn is_visible_in_packets(event: &broker::Event) -> bool {
         | E::SessionMoved { .. }
         | E::SessionUnreachable { .. }
         | E::SessionLost { .. }
+        | E::NodeQueueLost { .. }
         | E::Dropped { .. }
         | E::Outdated { .. }
         | E::TooSlow { .. }
