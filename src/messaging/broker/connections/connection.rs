@@ -83,7 +83,7 @@ pub(crate) struct Connection {
     pub aliases: Aliases,
     /// `mount_point` of the listener.
     pub mount_point: Option<Arc<str>>,
-    /// Received QoS 1 and 2 messages without a final acknowledgement. [MQTT 5.0, section 4.9]
+    /// Received QoS 2 messages without a final acknowledgement. [MQTT 5.0, section 4.9]
     pub unacknowledged: u16,
     /// Received packets that wait for subscribers.
     pub blocked: Option<Box<Blocked>>,
@@ -209,7 +209,7 @@ impl Connection {
     /// Gives send quota back to the peer with a final acknowledgement. [MQTT 5.0, section 4.9]
     pub(crate) fn count_acknowledgement(&mut self, packet: &Packet) {
         let is_final = match packet {
-            Packet::PubAck(_) | Packet::PubComp(_) => true,
+            Packet::PubComp(_) => true,
             Packet::PubRec(ack) => ack.reason.is_error(),
             _ => false,
         };

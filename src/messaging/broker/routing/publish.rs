@@ -187,7 +187,10 @@ impl Broker {
         }
         // Repeats do not count: mosquitto 2.0's bridge exceeds the limit with them when it resumes
         // its session, and would do so at every connect.
-        if publish.qos > QoS::AtMostOnce && !publish.dup {
+        //
+        // QoS 1 does not count either. paho sends its whole backlog when it reconnects, and after each
+        // disconnection it would repeat what the broker has accepted, until the copies fill the queues.
+        if publish.qos == QoS::ExactlyOnce && !publish.dup {
             connection.unacknowledged = connection.unacknowledged.saturating_add(1);
             // A remote broker may exceed the limit: mosquitto 2.0 does so whenever it resumes a
             // session, and a bridge that closed the connection would do so for ever. Packet ids are

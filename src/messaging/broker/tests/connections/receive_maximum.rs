@@ -156,26 +156,20 @@ fn client_that_exceeds_the_receive_maximum_is_disconnected() {
     bench.expect_disconnect(publisher, Reason::ReceiveMaximumExceeded);
 }
 
-/// The PUBACK waits for the store.
+/// paho sends its whole backlog after a reconnection, while the PUBACKs wait for the store.
 #[test]
-fn qos_1_messages_count_until_their_puback_is_sent() {
+fn qos_1_messages_above_the_receive_maximum_are_acknowledged() {
     let mut bench = TestBench::with(|settings| settings.limits.max_inflight_messages = 2);
     let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
     bench.subscribe(subscriber, "t", Q1);
-    for (level, expected) in [(ProtocolLevel::V5, false), (ProtocolLevel::V311, true)] {
-        let publisher = bench.send_connect(Connect { level, ..connect("a", CLEAN) });
-        bench.expect_accepted(publisher);
-        bench.hold_commits();
-        for number in 1..=3 {
-            bench.send(publisher, publish("t", "x", Q1, number));
-        }
-        assert_eq!(bench.is_open(publisher), expected);
-        if !expected {
-            bench.expect_disconnect(publisher, Reason::ReceiveMaximumExceeded);
-        }
-        bench.commit();
-        bench.commit();
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    bench.hold_commits();
+    for number in 1..=3 {
+        bench.send(publisher, publish("t", "x", Q1, number));
     }
+    bench.commit();
+    bench.commit();
+    bench.expect(publisher, [1, 2, 3].map(puback));
 }
 
 #[test]
