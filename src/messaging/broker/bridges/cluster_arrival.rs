@@ -12,6 +12,7 @@ use super::cluster_control::Step;
 use super::cluster_handover::{
     ANSWER_TIMEOUT, Answers, Arrival, ArrivedSession, Fetched, Offer, Phase,
 };
+use super::cluster_links::NodeLinks;
 use super::peer;
 use crate::broker::Broker;
 use crate::broker::event::Event;
@@ -30,8 +31,6 @@ use crate::mqtt::{ClientId, Packet, Reason};
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// No attempt begins later than this after the CONNECT.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
-/// How long a CONNECT waits for a node of which only one link is up.
-const LINK_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Broker {
     /// Whether a checked CONNECT must wait, because its session may be at another node, or is on its
@@ -101,8 +100,7 @@ impl Broker {
             return self.admit_without_handover(client);
         }
         let nodes = self.other_nodes();
-        let is_connecting = nodes.iter().any(|links| links.receives != links.sends);
-        if is_connecting && self.now < arrival.began + LINK_TIMEOUT {
+        if nodes.iter().any(NodeLinks::is_awaited) && self.now < arrival.began + ANSWER_TIMEOUT {
             return self.try_again(client);
         }
         let reachable = nodes.into_iter().filter(|links| links.receives && links.sends);

@@ -24,6 +24,14 @@ pub(super) struct NodeLinks {
     pub is_member: bool,
 }
 
+impl NodeLinks {
+    /// Whether it cannot be asked now, but is connecting or may be restarting.
+    pub(super) fn is_awaited(&self) -> bool {
+        let is_reachable = self.receives && self.sends;
+        !is_reachable && (self.receives || self.sends || self.is_member)
+    }
+}
+
 impl Broker {
     /// Whether this is a node of a cluster that has `cluster_share_sessions`.
     pub(in crate::broker) fn shares_sessions(&self) -> bool {

@@ -45,6 +45,19 @@ fn a_session_follows_its_client_with_its_queue_and_subscriptions() {
 }
 
 #[test]
+fn a_client_waits_for_the_restart_of_its_old_node() {
+    let mut nodes = with_offline_client("t");
+    nodes.kill(0);
+    nodes.publish(2, publish("t", "kept", Q1, 1));
+    nodes.connect("a", 1, KEEP_SESSION);
+    nodes.wait(secs(1));
+    nodes.start(0);
+    nodes.wait(secs(4));
+    assert_eq!(nodes.clients["a"].connack, Some(connack(true, Reason::Success)));
+    nodes.expect("a", &["kept"]);
+}
+
+#[test]
 fn a_clean_start_at_another_node_ends_the_session() {
     let mut nodes = with_offline_client("t");
     nodes.publish(1, publish("t", "old", Q1, 1));
