@@ -11,7 +11,6 @@ stringData:
     allow_anonymous true
     listener 8080
     protocol http_api
-    cluster_secret change-me
     cluster_seeds twinboard-nodes
 ---
 # The name with the addresses of all nodes. A new node needs the others before it is ready itself.
