@@ -339,6 +339,51 @@ fn the_report_of_a_test_has_no_argument_that_the_program_has_printed() {
     }
 }
 
+#[cfg(unix)]
+#[test]
+fn no_report_has_a_value_from_the_env_file_that_a_program_has_printed() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let own = folder.path().join("own");
+    fs::create_dir(&own).expect("a folder");
+    let scenario = "title = 'Own'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n\
+                    program = [{ name = 'p', kind = 'command', command = ['sh', 'a.sh'] }]\n\
+                    [[step]]\nwait = 1";
+    let script = ". \"$(dirname \"$0\")/.env\"; echo \"error: ann/$PASSWORD is refused\"; exit 1";
+    for (name, text) in [
+        ("scenario.toml", scenario),
+        ("a.conf", "listener 1883 127.0.0.1\nallow_anonymous true"),
+        (".env", &format!("PASSWORD={MARK}FromEnv")),
+        ("a.sh", script),
+    ] {
+        fs::write(own.join(name), text).expect("a file");
+    }
+    for command in [
+        "run own --ports auto --data data --allow-commands --format json --output report",
+        "test --format json --output report -- sh own/a.sh",
+    ] {
+        let printed = run(folder.path(), command);
+        let report = fs::read_to_string(folder.path().join("report")).expect(&printed);
+        assert!(report.contains("ann/redacted-1 is refused"), "{command}: {report}");
+        assert_has_no_secret(command, report.as_bytes());
+    }
+}
+
+#[test]
+fn check_does_not_quote_a_login_in_an_address() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let address = format!("address mqtt://ann:{MARK}Url@localhost:1\n");
+    let twice = format!("address localhost:1\n{address}");
+    for addresses in [twice, address.replace(":1", ""), address] {
+        let conf = format!("connection up\n{addresses}topic # out\n");
+        fs::write(folder.path().join("a.conf"), conf).expect("a file");
+        for command in ["check a.conf", "check a.conf --format json"] {
+            let printed = run(folder.path(), command);
+            assert!(printed.contains("address"), "{printed}");
+            assert_has_no_secret(command, printed.as_bytes());
+        }
+    }
+}
+
 #[test]
 fn a_link_has_the_checksum_of_its_run_after_an_edit_and_a_typed_login() {
     let root = planted();

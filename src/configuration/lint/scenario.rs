@@ -15,7 +15,10 @@ impl crate::system::System {
     /// the findings are about the originals.
     #[doc(hidden)]
     pub fn of_folder(folder: &Folder, mut scenario: CheckedScenario) -> Result<Self, String> {
-        let Some(project) = &folder.project else { return Self::new(&folder.name, scenario) };
+        let secrets_of_originals = folder.secrets_of_originals().into();
+        let Some(project) = &folder.project else {
+            return Ok(Self { secrets_of_originals, ..Self::new(&folder.name, scenario)? });
+        };
         // What an engine cannot do is said about the user's own lines.
         for (board, text) in scenario.scenario.boards.iter().zip(&mut scenario.texts) {
             let original =
@@ -25,7 +28,6 @@ impl crate::system::System {
             }
         }
         let findings = check(&System::of_project(project)).into();
-        let secrets_of_originals = folder.secrets_of_originals().into();
         Ok(Self { findings, secrets_of_originals, ..Self::build(&folder.name, scenario)? })
     }
 

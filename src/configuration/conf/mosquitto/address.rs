@@ -85,6 +85,8 @@ pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mi
         ));
         return Ok(address);
     }
+    // Such a host has no address anyway, and its name goes into messages and traces.
+    let word = &without_login(word).unwrap_or_else(|| word.to_owned());
     let help = if word.contains(['$', '{']) {
         "mosquitto fills in no placeholders: write `HOST:PORT`, or check the file that is made \
          from this template"
@@ -97,7 +99,7 @@ pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mi
             loose_number("port", port, &PORTS, remarks)
                 .map_err(|mistake| mistake.with_help(help))?,
         ),
-        None => (word, DEFAULT_PORT),
+        None => (word.as_str(), DEFAULT_PORT),
     };
     if !is_host(host) {
         remarks.push(Mistake::misleading(
@@ -106,6 +108,12 @@ pub(super) fn of_bridge(word: &str, remarks: &mut Remarks) -> Result<Address, Mi
         ));
     }
     Ok(Address { host: host.to_ascii_lowercase(), port })
+}
+
+/// The address with `***` for its login, if it has one as a URL does. A template's `@HOST@` is none.
+pub(crate) fn without_login(word: &str) -> Option<String> {
+    let (login, rest) = word.rsplit_once('@')?;
+    if login.starts_with('@') { None } else { Some(format!("***@{rest}")) }
 }
 
 /// Whether the text can be a host name or an IP address.

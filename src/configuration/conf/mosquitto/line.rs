@@ -61,7 +61,7 @@ impl<'a> Line<'a> {
 
     /// Whether messages must not show the value. A mistyped name has a secret value, too.
     pub(crate) fn is_secret(&self) -> bool {
-        self.meant_option().is_some_and(|option| value_of(option) == Value::Secret)
+        self.meant_option().is_some_and(|option| value_of(option, self.value) == Value::Secret)
     }
 
     /// Whether this is a `listener` on a Unix socket, which has 0 in place of a port.

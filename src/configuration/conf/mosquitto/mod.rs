@@ -22,7 +22,7 @@
 //! [`Config::at`] turns such a number into a file and a line of that file.
 
 pub(crate) mod access;
-mod address;
+pub(crate) mod address;
 mod bridge;
 mod cluster;
 mod document;

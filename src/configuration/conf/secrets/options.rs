@@ -1,6 +1,7 @@
 //! Lists the options of config files whose values may be shown and shared. The value of any other
 //! option is a secret, so a new option is safe until somebody adds it here.
 
+use crate::conf::mosquitto::address::without_login;
 use crate::conf::mosquitto::options::ConfOption;
 use crate::conf::mosquitto::value::Kind;
 
@@ -63,8 +64,9 @@ const PUBLIC: &[&str] = &[
 const CLIENT_IDS: &[&str] = &["local_clientid", "remote_clientid", "service_client"];
 const USER_NAMES: &[&str] = &["bridge_identity", "local_username", "remote_username"];
 
-pub(crate) fn value_of(option: &ConfOption) -> Value {
+pub(crate) fn value_of(option: &ConfOption, value: &str) -> Value {
     match option.kind {
+        _ if option.name == "address" && without_login(value).is_some() => Value::Secret,
         Kind::Flag
         | Kind::Number(..)
         | Kind::WiderNumber { .. }

@@ -95,7 +95,8 @@ impl Secrets {
         }
     }
 
-    /// A report in any format, with placeholders for the secrets outside its topics.
+    /// A report in any format, with placeholders for all passwords, and for the other secrets
+    /// outside its topics.
     pub fn hide_in_report(&mut self, report: &str) -> String {
         self.hide_unless(report, |before, after| {
             let is_in_url = before.ends_with("//");
@@ -104,7 +105,7 @@ impl Secrets {
         })
     }
 
-    /// `stays` gets the text before and after a secret.
+    /// `stays` gets the text before and after a secret that is no password.
     fn hide_unless(&mut self, text: &str, stays: impl Fn(&str, &str) -> bool) -> String {
         let text = self.hide_logged_users(text);
         if self.spellings.0.is_empty() {
@@ -119,7 +120,8 @@ impl Secrets {
                 let is_in_word = before.ends_with(char::is_alphanumeric)
                     || after.starts_with(char::is_alphanumeric);
                 let is_chance = is_in_word && value.len() < LONG_BYTES;
-                !is_chance && !stays(before, after) && !self.is_public_name(value)
+                let may_stay = stays(before, after) && !self.passwords.contains(value);
+                !is_chance && !may_stay && !self.is_public_name(value)
             });
             if let Some((length, value)) = found {
                 hidden += &self.placeholder(&value);

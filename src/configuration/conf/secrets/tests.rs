@@ -45,6 +45,7 @@ fn a_report_loses_distinctive_secrets_and_keeps_words_and_topics() {
         ("$SYS/broker/connection/DeviceToken1111/state", "$SYS/broker/connection/redacted-1/state"),
         ("(p2, c1, k60, u'short').", "(p2, c1, k60, u'redacted-3')."),
         (r#"a\"b&cdefghijk a&quot;b&amp;cdefghijk"#, "redacted-4 redacted-4"),
+        ("ann/a\"b&cdefghijk", "ann/redacted-4"),
         ("ApiKey42 ApiKey421 Operator22", "redacted-5 ApiKey421 Operator22"),
         ("a short door: ü DeviceToken1111/up", "a short door: ü DeviceToken1111/up"),
     ] {

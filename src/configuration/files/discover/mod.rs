@@ -39,6 +39,7 @@ use std::sync::Arc;
 
 pub(crate) use self::found::Found;
 pub use self::hosts::{KnownAddress, UnclearAddress};
+pub use self::variables::add_env_file_to;
 use twinboard_messaging::broker::Address;
 use twinboard_messaging::text::with_slashes;
 

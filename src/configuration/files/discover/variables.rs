@@ -4,8 +4,11 @@
 //! The environment of this process is never used, so the result depends only on the files.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use crate::conf::characters::MARK;
+use crate::conf::secrets::Secrets;
+use crate::conf::text_file;
 
 /// Filling stops when a text has more bytes than this. No path, port or name is that long.
 const MAX_TEXT: usize = 4096;
@@ -80,6 +83,24 @@ impl Variables {
             before = start;
         }
         text.replace('\0', "$")
+    }
+}
+
+/// Tells `secrets` the values of the `.env` file in a folder, which a program may read and print.
+pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
+    let path = folder.join(".env");
+    // What Twinboard cannot read, the programs that it starts cannot read either.
+    if path.is_file()
+        && let Ok(text) = text_file::read(&path)
+    {
+        for (name, value) in Variables::parse(&text).0 {
+            secrets.add_unlisted(&value);
+            // Other values may be topics or their levels, which reports need.
+            let name = name.to_uppercase();
+            if ["PASS", "SECRET", "TOKEN", "KEY"].iter().any(|word| name.contains(word)) {
+                secrets.password(&value);
+            }
+        }
     }
 }
 

@@ -23,7 +23,7 @@ use self::home::Home;
 use crate::conf::builtin;
 use crate::conf::scenario::lesson::{LESSON_FILE, language_of};
 use crate::conf::secrets::Secrets;
-use crate::files::discover::{Project, UnclearAddress};
+use crate::files::discover::{Project, UnclearAddress, add_env_file_to};
 use crate::files::localize;
 
 pub use self::open::{CheckedScenario, PartialScenario};
@@ -132,9 +132,13 @@ impl Folder {
             .retain(|file, _| self.files.contains_key(file));
     }
 
-    /// If the config files are copies: the secrets of the originals, which findings may mention.
+    /// The secrets of files that are not among its own: of `.env`, which programs may print, and of
+    /// the originals of copied config files, which findings may mention.
     pub fn secrets_of_originals(&self) -> Secrets {
         let mut secrets = Secrets::default();
+        if let Some(path) = self.path() {
+            add_env_file_to(&mut secrets, path);
+        }
         let Some(project) = &self.project else { return secrets };
         for broker in &project.brokers {
             secrets.add_public_name(&broker.name);

@@ -20,6 +20,7 @@ use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::conf::secrets::Secrets;
+use twinboard_configuration::files::discover::add_env_file_to;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{HostName, NodeName};
 use twinboard_execution::report::{self, Report, trials};
@@ -118,7 +119,12 @@ fn message(text: &str) -> Result<Message, String> {
 pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let mut tester = Tester::new(test.plan()?);
     test.report_args.check_output()?;
-    let system = open::system(&test.folder(&test.addresses()?), &[], &open::host_name())?;
+    let mut system = open::system(&test.folder(&test.addresses()?), &[], &open::host_name())?;
+    // A program reads `.env` in the working directory, or beside its script.
+    let script_folders = test.command.iter().filter_map(|word| Path::new(word).parent());
+    for folder in script_folders.chain([Path::new(".")]) {
+        add_env_file_to(Arc::make_mut(&mut system.secrets_of_originals), folder);
+    }
     let folder =
         TempFolder::new_in(&std::env::temp_dir()).context("the broker needs a temporary folder")?;
     let data = Data::new(Some(folder.path()), &system.name).map_err(|error| anyhow!(error))?;

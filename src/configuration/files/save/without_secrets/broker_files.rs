@@ -94,7 +94,7 @@ fn public_option(raw: &str, line: &Line<'_>, comments: Comments, secrets: &mut S
         }
         return secrets.unlisted(line.text);
     };
-    let new_value = match options::value_of(option) {
+    let new_value = match options::value_of(option, value) {
         Value::Secret if option.section == Section::Plugin => secrets.unlisted(value),
         Value::Secret => secrets.password(value),
         Value::UserName => secrets.user(value),
