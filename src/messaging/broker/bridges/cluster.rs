@@ -10,8 +10,7 @@
 //! clients, and to `$retained/#`: all retained messages. A shared subscription is also one at the
 //! other nodes, with an identifier: messages with it are for one member of the group.
 //!
-//! A persistent session follows its client to another node by a
-//! [handover](super::cluster_handover).
+//! A persistent session follows its client to another node by a handover: see `cluster_handover.rs`.
 //!
 //! This module does not know how nodes find each other: [`Input::Node`](crate::broker::Input::Node) names
 //! them.
@@ -228,7 +227,7 @@ pub(super) fn presubscribed_identifier(filter: &Filter) -> u32 {
     FIRST + u32::try_from(digest % u64::from(FIRST)).expect("the remainder is below `FIRST`")
 }
 
-/// Tells whether another node may have [presubscribed](super::cluster_presubscribe) this one. That
+/// Tells whether another node may have presubscribed this one. That
 /// matters to a node that has started with sessions of clients.
 #[derive(Debug, Clone, Default)]
 pub struct Presubscriptions {
