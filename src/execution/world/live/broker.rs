@@ -30,8 +30,8 @@ use twinboard_messaging::store::Store;
 use super::WorldContext;
 use super::cables::{DialledCable, Entrance, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
-use super::ports::{PortChoice, PublicPorts};
-use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges, only_for_relays};
+use super::ports::{PortChoice, PublicPorts, private_access};
+use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges};
 use crate::engine::rumqttd::journal::{JournalEvent, JournalHandle, SavedState};
 use crate::engine::{
     EngineError, Process, ProcessEvent, ProcessEventHandler, RunningBroker, free_ports, mosquitto,
@@ -307,12 +307,12 @@ impl BrokerNode {
         context: &WorldContext<'_>,
     ) -> Result<BrokerHandle, String> {
         let WorldContext { data, clock, reports, .. } = *context;
-        // Cables reach the broker inside this process. Only its relays use this port.
+        // Cables reach the broker inside this process. Only relays and trials use this port.
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
         let listener = listener.map_err(|error| error.to_string())?;
         let port = listener.local_addr().map_err(|error| error.to_string())?.port();
         let mut access = AccessRules::clone(&broker.settings.access);
-        access.by_port.insert(port, only_for_relays());
+        access.by_port.insert(port, private_access());
         let bridges =
             self.own_bridges(broker, context.system).map(|(bridge, _)| bridge.clone()).collect();
         let settings = Settings { access: Arc::new(access), bridges, ..broker.settings.clone() };

@@ -10,6 +10,7 @@ use super::World;
 use super::broker::BrokerNode;
 use super::command::CommandNode;
 use super::host::LiveNode;
+use super::ports::private_login;
 use crate::engine::RunningBroker;
 use crate::trace::Event;
 use crate::world::request::TrialRequest;
@@ -41,7 +42,7 @@ impl World {
     }
 
     /// Publishes messages directly at a broker. They are in the trace, but they pass no fault and
-    /// need no password.
+    /// need no login of the config file.
     async fn publish(&mut self, broker: &NodeName, messages: Vec<Message>) -> Result<(), String> {
         let observers = self.observers.clone();
         let broker = self.broker_named(broker)?;
@@ -55,8 +56,11 @@ impl World {
             target: watch::channel(Target::Addr(address)).1,
             observer: observers.observer(&broker.front.named.cable_ends),
         };
+        let is_native = matches!(broker.running, Some(RunningBroker::Native(_)));
+        let (user, password) = private_login();
+        let login = if is_native { Some((user, password.as_str())) } else { None };
         connector
-            .publish(TrialRequest::PUBLISHER, messages)
+            .publish(TrialRequest::PUBLISHER, login, messages)
             .await
             .map_err(|error| error.to_string())
     }

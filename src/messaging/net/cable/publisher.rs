@@ -22,11 +22,21 @@ impl CableConnector {
     /// # Errors
     /// If the broker does not accept it.
     #[doc(hidden)]
-    pub async fn publish(&self, client_id: &str, messages: Vec<Message>) -> io::Result<()> {
+    pub async fn publish(
+        &self,
+        client_id: &str,
+        login: Option<(&str, &str)>,
+        messages: Vec<Message>,
+    ) -> io::Result<()> {
         let (near, far) = Pipe::pair();
         let connection = self.new_connection(None).ok_or(io::ErrorKind::ConnectionRefused)?;
         tokio::spawn(connection.run(Stream::Pipe(far)));
-        let connect = Connect { level: ProtocolLevel::V5, ..query::connect(client_id) };
+        let connect = Connect {
+            level: ProtocolLevel::V5,
+            username: login.map(|(user, _)| user.to_owned()),
+            password: login.map(|(_, password)| password.to_owned().into()),
+            ..query::connect(client_id)
+        };
         let mut client = QueryClient::new(Stream::Pipe(near), connect).await?;
         timeout(CONNECT_TIME, client.next()).await??;
         tokio::spawn(async move {

@@ -10,8 +10,7 @@ use std::time::SystemTime;
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::MAX_RETAINED;
 use twinboard_configuration::system::Broker;
-use twinboard_messaging::broker::password::PasswordHash;
-use twinboard_messaging::broker::{Access, BridgeSettings, Limits};
+use twinboard_messaging::broker::{BridgeSettings, Limits};
 use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, Packet, ProtocolLevel, Publish, Subscribe,
 };
@@ -23,20 +22,10 @@ use twinboard_messaging::program::driver::{describe_io, describe_refusal};
 
 use super::memory::Progress;
 use crate::engine::mosquitto::{self, SavedState};
-use crate::world::live::seed;
+use crate::world::live::ports::private_login;
 
 /// Stands for the start of an external broker, which may have restarted while Twinboard did not run.
 static OWN_START: LazyLock<SystemTime> = LazyLock::new(SystemTime::now);
-
-/// The login of relays at the private port of their own native broker. It is new in each process.
-const USER: &str = "relay";
-static PASSWORD: LazyLock<String> = LazyLock::new(|| format!("{:016x}{:016x}", seed(), seed()));
-
-/// The rules for that port, which passes by the logins and the ACL of the config file.
-pub(in crate::world::live) fn only_for_relays() -> Access {
-    let users = [(USER.to_owned(), PasswordHash::unsalted(PASSWORD.as_bytes()))];
-    Access { allow_anonymous: false, users: Some(users.into()), acl: None }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum BrokerKind {
@@ -119,7 +108,7 @@ impl End {
         // The bridge's login is only for the remote broker, and a password needs a user name.
         let (username, password) = match bridge.remote_username.as_deref() {
             Some(username) if is_remote => (Some(username), bridge.remote_password.as_ref()),
-            _ if !is_remote && self.kind == BrokerKind::Native => (Some(USER), Some(&*PASSWORD)),
+            _ if !is_remote && self.kind == BrokerKind::Native => Some(private_login()).unzip(),
             _ => (None, None),
         };
         loop {

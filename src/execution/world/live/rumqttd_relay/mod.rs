@@ -29,7 +29,6 @@ use twinboard_messaging::broker::status::{BridgeState, BridgeStatus, Status};
 use twinboard_messaging::broker::{BridgeCommand, BridgeNumber, BridgeSettings, Input};
 use twinboard_messaging::mqtt::Direction;
 
-pub(super) use self::end::only_for_relays;
 use self::end::{End, Storage};
 use self::memory::RelayMemory;
 use self::task::Task;
