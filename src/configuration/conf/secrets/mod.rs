@@ -90,8 +90,10 @@ impl Secrets {
         for word in value.split(|letter: char| letter.is_whitespace() || "\"'=".contains(letter)) {
             // Topics, paths and identifiers are common arguments, and reports need these words.
             let is_topic_or_path = word.contains('/') && !word.contains("://");
-            let is_identifier = word.contains('_')
-                && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+            let letters = || word.bytes().filter(|byte| *byte != b'_');
+            let has_one_case = letters().all(|byte| byte.is_ascii_lowercase())
+                || letters().all(|byte| byte.is_ascii_uppercase());
+            let is_identifier = word.contains('_') && has_one_case;
             if !is_topic_or_path && !is_identifier && !word.starts_with("--") {
                 self.spellings.add(word);
             }
