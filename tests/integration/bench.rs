@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 use twinboard::mqtt::QoS;
 
-use crate::common::client::{Client, ClientEvent};
+use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
@@ -151,6 +151,8 @@ fn a_broker_of_the_user_is_left_as_it_was() {
 #[test]
 #[cfg(unix)]
 fn an_interrupted_bench_removes_its_retained_messages() {
+    use crate::common::client::ClientEvent;
+
     let folder = tempfile::tempdir().expect("a folder");
     let broker = users_broker(folder.path());
     let mut observer = Client::new("observer", true);

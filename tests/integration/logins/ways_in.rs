@@ -1,6 +1,6 @@
 //! All ways into one closed broker, and the config files with which `twinboard broker` does not start.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Write};
 
 use bytes::BytesMut;
 use twinboard::broker::http::PROPERTY;
@@ -132,6 +132,8 @@ fn a_file_whose_access_settings_would_not_hold_is_refused_with_its_line() {
 #[cfg(unix)]
 #[test]
 fn a_reload_that_adds_logins_leaves_no_link_open() {
+    use std::io::Read;
+
     let folder = tempfile::tempdir().expect("a folder");
     let write =
         |config: &str| std::fs::write(folder.path().join("broker.conf"), config).expect("a file");
