@@ -30,7 +30,8 @@ use twinboard_messaging::store::Store;
 use super::WorldContext;
 use super::cables::{DialledCable, Entrance, FrontCable, ObserverFactory};
 use super::ends::ENDED_BY_BUG;
-use super::ports::{PortChoice, PublicPorts, private_access};
+use super::ports::{PortChoice, PublicPorts};
+use super::private_port;
 use super::rumqttd_relay::{LocalBroker, Relays, list_as_bridges};
 use crate::engine::rumqttd::journal::{JournalEvent, JournalHandle, SavedState};
 use crate::engine::{
@@ -312,7 +313,7 @@ impl BrokerNode {
         let listener = listener.map_err(|error| error.to_string())?;
         let port = listener.local_addr().map_err(|error| error.to_string())?.port();
         let mut access = AccessRules::clone(&broker.settings.access);
-        access.by_port.insert(port, private_access());
+        access.by_port.insert(port, private_port::access());
         let bridges =
             self.own_bridges(broker, context.system).map(|(bridge, _)| bridge.clone()).collect();
         let settings = Settings { access: Arc::new(access), bridges, ..broker.settings.clone() };

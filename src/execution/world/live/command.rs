@@ -19,7 +19,7 @@ use twinboard_messaging::program::{self, ConnectionState, Input, Program as _, P
 use super::WorldContext;
 use super::broker::seed;
 use super::cables::{DialledCable, ObserverFactory};
-use super::environment;
+use super::own_programs::environment;
 use crate::engine::own_program::{Output, OwnProgram, OwnProgramOptions};
 use crate::trace::{Endpoint, Event, PacketEvent};
 use crate::world::lab_view::CommandView;

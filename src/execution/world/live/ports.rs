@@ -1,18 +1,13 @@
 //! Chooses and opens the *public ports* of a broker or balancer in the live world: those at which
 //! clients from outside connect. They come from the config file, but 1883 is often taken by an
-//! installed mosquitto, so [`PortChoice`] says when another port may be used. It also has the login
-//! for a native broker's *private port*, which only the lab itself uses.
+//! installed mosquitto, so [`PortChoice`] says when another port may be used.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::LazyLock;
 
-use twinboard_messaging::broker::Access;
-use twinboard_messaging::broker::password::PasswordHash;
 use twinboard_messaging::net;
 
-use super::seed;
 use crate::engine::free_ports;
 
 /// Instead of a port that is in use, the one that is this much higher is tried first: 11883 for 1883.
@@ -170,19 +165,6 @@ fn reachable(listen: SocketAddr) -> SocketAddr {
         return SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), listen.port());
     }
     listen
-}
-
-/// The user name and the password for the private port of a native broker. The password is new in each process.
-pub(super) fn private_login() -> (&'static str, &'static String) {
-    static PASSWORD: LazyLock<String> = LazyLock::new(|| format!("{:016x}{:016x}", seed(), seed()));
-    ("relay", &PASSWORD)
-}
-
-/// The rules for that port, which passes by the logins and the ACL of the config file.
-pub(super) fn private_access() -> Access {
-    let (user, password) = private_login();
-    let users = [(user.to_owned(), PasswordHash::unsalted(password.as_bytes()))];
-    Access { allow_anonymous: false, users: Some(users.into()), acl: None }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use super::World;
 use super::broker::BrokerNode;
 use super::command::CommandNode;
 use super::host::LiveNode;
-use super::ports::private_login;
+use super::private_port;
 use crate::engine::RunningBroker;
 use crate::trace::Event;
 use crate::world::request::TrialRequest;
@@ -57,8 +57,7 @@ impl World {
             observer: observers.observer(&broker.front.named.cable_ends),
         };
         let is_native = matches!(broker.running, Some(RunningBroker::Native(_)));
-        let (user, password) = private_login();
-        let login = if is_native { Some((user, password.as_str())) } else { None };
+        let login = is_native.then(private_port::login);
         connector
             .publish(TrialRequest::PUBLISHER, login, messages)
             .await

@@ -227,8 +227,8 @@ pub(super) fn presubscribed_identifier(filter: &Filter) -> u32 {
     FIRST + u32::try_from(digest % u64::from(FIRST)).expect("the remainder is below `FIRST`")
 }
 
-/// Tells whether another node may have presubscribed this one. That
-/// matters to a node that has started with sessions of clients.
+/// Tells whether another node may have subscribed in this one's name (`cluster_presubscribe.rs`).
+/// That matters to a node that has started with sessions of clients.
 #[derive(Debug, Clone, Default)]
 pub struct Presubscriptions {
     has_restored_clients: bool,

@@ -4,6 +4,7 @@
 //! The port of such a program's cable is closed while its broker is down, so that the program is
 //! refused as it would be without the lab.
 
+pub(super) mod environment;
 pub(super) mod successors;
 
 use std::sync::Arc;

@@ -22,7 +22,7 @@ use twinboard_messaging::program::driver::{describe_io, describe_refusal};
 
 use super::memory::Progress;
 use crate::engine::mosquitto::{self, SavedState};
-use crate::world::live::ports::private_login;
+use crate::world::live::private_port;
 
 /// Stands for the start of an external broker, which may have restarted while Twinboard did not run.
 static OWN_START: LazyLock<SystemTime> = LazyLock::new(SystemTime::now);
@@ -107,8 +107,11 @@ impl End {
         let is_remote = self.way == Direction::In;
         // The bridge's login is only for the remote broker, and a password needs a user name.
         let (username, password) = match bridge.remote_username.as_deref() {
-            Some(username) if is_remote => (Some(username), bridge.remote_password.as_ref()),
-            _ if !is_remote && self.kind == BrokerKind::Native => Some(private_login()).unzip(),
+            Some(username) if is_remote => (Some(username), bridge.remote_password.as_deref()),
+            _ if !is_remote && self.kind == BrokerKind::Native => {
+                let (user, password) = private_port::login();
+                (Some(user), Some(password))
+            }
             _ => (None, None),
         };
         loop {
@@ -122,7 +125,7 @@ impl End {
                 },
                 keep_alive_s: bridge.keepalive_interval.as_secs().try_into().unwrap_or(u16::MAX),
                 username: username.map(str::to_owned),
-                password: password.cloned().map(Into::into),
+                password: password.map(|password| password.to_owned().into()),
                 will: self.state_message(bridge, false).map(Into::into),
                 ..Connect::unknown(ProtocolLevel::V311)
             };

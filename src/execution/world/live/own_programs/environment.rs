@@ -15,12 +15,12 @@ const ADDRESS_WORDS: [&str; 9] =
 /// These come last in a name such as `MQTT_BROKER_PASSWORD`, which has no address.
 const OTHER_WORDS: [&str; 8] =
     ["USER", "USERNAME", "PASS", "PASSWORD", "TOPIC", "PREFIX", "KEEPALIVE", "ID"];
-pub(super) const CLIENT_ID: &str = "MQTT_CLIENT_ID";
+pub(in crate::world::live) const CLIENT_ID: &str = "MQTT_CLIENT_ID";
 const LAB_ADDRESS: [&str; 3] = ["MQTT_HOST", "MQTT_PORT", "MQTT_SECOND_PORT"];
 
 /// The variables that the lab sets. `ports` lead to the program's brokers, and `link` has its
 /// login. A program without a login in the scenario keeps that of the user's shell.
-pub(super) fn of_lab(
+pub(in crate::world::live) fn of_lab(
     ports: &[u16],
     client: &ClientId,
     link: &Link,
@@ -38,7 +38,7 @@ pub(super) fn of_lab(
 
 /// The variables of the user's shell that must be removed, because they would lead a program to
 /// another broker than the lab's at `board_port`.
-pub(super) fn contradicting(
+pub(in crate::world::live) fn contradicting(
     shell: impl Iterator<Item = (OsString, OsString)>,
     board_port: Option<u16>,
 ) -> impl Iterator<Item = (String, Option<String>)> {
