@@ -27,10 +27,27 @@ const SECRET_HEX: &str = "533343524554";
 
 /// Runs twinboard. Returns everything that it prints.
 fn run(folder: &Path, arguments: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
-    // `web` looks there for the built web version.
-    command.env("CARGO_TARGET_DIR", folder.join("built"));
-    let output = command.current_dir(folder).args(arguments.split_whitespace()).output();
+    run_program(Path::new(env!("CARGO_BIN_EXE_twinboard")), folder, arguments)
+}
+
+/// Runs twinboard as a package has it, with a web version beside it. That one is empty: in the
+/// packed bytes of a built one, a search finds short texts by chance.
+fn run_with_empty_page(folder: &Path, arguments: &str) -> String {
+    let package = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+    let built = Path::new(env!("CARGO_BIN_EXE_twinboard"));
+    let program = package.path().join(built.file_name().expect("a name"));
+    fs::hard_link(built, &program).expect("a link");
+    let page = package.path().join("page");
+    fs::create_dir(&page).expect("a folder");
+    for name in ["index.html", "twinboard.js", "twinboard_bg.wasm"] {
+        fs::write(page.join(name), "").expect("a file");
+    }
+    run_program(&program, folder, arguments)
+}
+
+fn run_program(program: &Path, folder: &Path, arguments: &str) -> String {
+    let output =
+        Command::new(program).current_dir(folder).args(arguments.split_whitespace()).output();
     let output = output.expect("twinboard starts");
     format!(
         "{}{}",
@@ -224,9 +241,6 @@ fn planted() -> tempfile::TempDir {
         ("mine/other.conf", "psk=Zq9PlantedForeign\nZq9PlantedBare\n"),
         ("stack/compose.yaml", COMPOSE),
         ("stack/.env", variables),
-        ("built/page/index.html", ""),
-        ("built/page/twinboard.js", ""),
-        ("built/page/twinboard_bg.wasm", ""),
         ("out/empty", ""),
     ] {
         let path = root.path().join(name);
@@ -310,7 +324,7 @@ fn no_export_has_a_planted_secret() {
         ("sim stack --format json --output out/stack.json --trace out/stack.jsonl", NOTICE),
         ("sim stack --format html --output out/stack.html", NOTICE),
     ] {
-        let printed = run(root, command);
+        let printed = run_with_empty_page(root, command);
         assert!(printed.contains(expected), "{command}: {printed}");
         if !command.contains("--output") {
             assert_has_no_secret(command, printed.as_bytes());
@@ -331,12 +345,37 @@ fn the_report_of_a_test_has_no_argument_that_the_program_has_printed() {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("a.sh"), "echo \"error: $2 is refused\"; exit 1").expect("a file");
     let script = folder.path().join("a.sh");
-    for format in ["text", "json", "junit", "html"] {
-        let command = format!("sh {} --token {MARK}Argument", script.display());
+    for (format, token) in [
+        ("text", format!("{MARK}Argument")),
+        ("json", "MY_SUPER_SECRET".to_owned()),
+        ("junit", "my_super_secret".to_owned()),
+        ("html", format!("a/{MARK}/b")),
+    ] {
+        let command = format!("sh {} --token {token}", script.display());
         let printed = run(folder.path(), &format!("test --format {format} -- {command}"));
         assert!(printed.contains("redacted-1 is refused"), "{printed}");
-        assert_has_no_secret(format, printed.as_bytes());
+        assert!(!printed.contains(&token), "{printed}");
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn an_argument_stays_in_a_report_if_it_is_a_topic() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let scenario = "title = 'Own'\n[[board]]\nname = 'a'\nconf = 'a.conf'\nprogram = [\n\
+        { name = 'p', kind = 'command', command = ['sh', 'a.sh', 'home/kitchen/set', 'hooks/a1b2c3'] },\n\
+        { name = 'lamp', kind = 'client', topics = ['home/kitchen/set'] }]\n\
+        [[step]]\nwait_until = { online = 'lamp' }\n[[step]]\nwait = 1";
+    for (name, text) in [
+        ("scenario.toml", scenario),
+        ("a.conf", "listener 1883 127.0.0.1\nallow_anonymous true"),
+        ("a.sh", "echo \"error: $1 and $2 are refused\"; exit 1"),
+    ] {
+        fs::write(folder.path().join(name), text).expect("a file");
+    }
+    let printed =
+        run(folder.path(), "run . --ports auto --data data --allow-commands --format json");
+    assert!(printed.contains("error: home/kitchen/set and redacted-2 are refused"), "{printed}");
 }
 
 #[cfg(unix)]

@@ -33,6 +33,8 @@ use crate::verdict::{Breach, Client, Diagnosis};
 pub struct LabView {
     /// The user names of all CONNECT packets so far.
     pub(crate) user_names: Arc<BTreeSet<String>>,
+    /// The first topics and filters of all packets.
+    pub(crate) first_topics: Arc<BTreeSet<String>>,
     /// Sentences about ports that are not those of the conf files.
     #[doc(hidden)]
     pub notes: Vec<String>,

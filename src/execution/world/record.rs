@@ -110,6 +110,8 @@ pub(super) struct WorldRecord {
     pub(super) console: Transcript,
     /// The user names of all CONNECT packets, any of which may be a token.
     user_names: Arc<BTreeSet<String>>,
+    /// The first topics and filters of all packets. An argument of a command may be one of them.
+    first_topics: Arc<BTreeSet<String>>,
     pub(super) membership: Membership,
     /// Those of `causes` that are present mistakes of the user's own clients, the newest first.
     mistakes: Arc<[Diagnosis]>,
@@ -167,11 +169,9 @@ impl WorldRecord {
             return entry;
         }
         if let Event::Packet(packet) = &event
-            && let Some(Packet::Connect(connect)) = packet.packet()
-            && let Some(name) = &connect.username
-            && !self.user_names.contains(name)
+            && let Some(packet) = packet.packet()
         {
-            Arc::make_mut(&mut self.user_names).insert(name.clone());
+            self.note_names_in(packet);
         }
         let entry = self.trace.add(at, event);
         self.ledger.record(&entry);
@@ -183,6 +183,36 @@ impl WorldRecord {
             self.is_final = true;
         }
         entry
+    }
+
+    /// Notes what [`Snapshot::secrets`] must know about a packet.
+    fn note_names_in(&mut self, packet: &Packet) {
+        match packet {
+            Packet::Connect(connect) => {
+                if let Some(name) = &connect.username
+                    && !self.user_names.contains(name)
+                {
+                    Arc::make_mut(&mut self.user_names).insert(name.clone());
+                }
+                if let Some(will) = &connect.will {
+                    self.note_topic(will.message.topic.as_str());
+                }
+            }
+            Packet::Publish(publish) => self.note_topic(publish.topic.as_str()),
+            Packet::Subscribe(subscribe) => {
+                for (filter, _) in &subscribe.filters {
+                    self.note_topic(filter.as_str());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn note_topic(&mut self, topic: &str) {
+        const MAX_TOPICS: usize = 1_000;
+        if self.first_topics.len() < MAX_TOPICS && !self.first_topics.contains(topic) {
+            Arc::make_mut(&mut self.first_topics).insert(topic.to_owned());
+        }
     }
 
     /// Whether the trace has entries that the verdict does not cover, or time decides about a
@@ -338,6 +368,7 @@ impl WorldRecord {
             run_status: None,
             lab: LabView {
                 user_names: Arc::clone(&self.user_names),
+                first_topics: Arc::clone(&self.first_topics),
                 notes: self.port_notes.clone(),
                 topics: view::topics(system, hosts),
                 history: self.history.clone(),

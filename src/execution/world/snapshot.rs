@@ -318,6 +318,9 @@ impl Snapshot {
         for name in self.lab.user_names.iter() {
             secrets.user(name);
         }
+        for topic in self.lab.first_topics.iter() {
+            secrets.add_topic(topic);
+        }
         secrets
     }
 

@@ -42,6 +42,10 @@ pub struct Secrets {
     hashes: BTreeMap<String, Vec<PasswordHash>>,
     public_names: BTreeSet<String>,
     secret_names: BTreeSet<String>,
+    /// The words of values of which nothing is known, such as the arguments of commands.
+    unlisted_words: BTreeSet<String>,
+    /// The texts that go out anyway, one in each line.
+    public_texts: String,
     /// The values of `clientid_prefixes`. A placeholder keeps them, so the broker still accepts it.
     id_prefixes: BTreeSet<String>,
     spellings: Spellings,
@@ -67,6 +71,13 @@ impl Secrets {
         }
     }
 
+    /// Adds a text that goes out anyway, such as Twinboard's own advice. An unlisted word that it
+    /// has is no secret.
+    pub fn add_public_text(&mut self, text: &str) {
+        self.public_texts += text;
+        self.public_texts.push('\n');
+    }
+
     /// Adds a line of a password file.
     pub(crate) fn add_user(&mut self, name: &str, hash: &PasswordHash) {
         let hashes = self.hashes.entry(name.to_owned()).or_default();
@@ -85,16 +96,13 @@ impl Secrets {
         }
     }
 
-    /// Adds a value of which nothing is known, so that its words are found where they recur.
+    /// Adds a value of which nothing is known, so that it and its words are found where they recur.
     pub(crate) fn add_unlisted(&mut self, value: &str) {
-        for word in value.split(|letter: char| letter.is_whitespace() || "\"'=".contains(letter)) {
-            // Topics, paths and identifiers are common arguments, and reports need these words.
-            let is_topic_or_path = word.contains('/') && !word.contains("://");
-            let letters = || word.bytes().filter(|byte| *byte != b'_');
-            let has_one_case = letters().all(|byte| byte.is_ascii_lowercase())
-                || letters().all(|byte| byte.is_ascii_uppercase());
-            let is_identifier = word.contains('_') && has_one_case;
-            if !is_topic_or_path && !is_identifier && !word.starts_with("--") {
+        let words = value.split(|letter: char| letter.is_whitespace() || "\"'=".contains(letter));
+        for word in words.chain([value]) {
+            let is_flag = word.starts_with("--");
+            if !is_flag {
+                self.unlisted_words.insert(word.to_owned());
                 self.spellings.add(word);
             }
         }

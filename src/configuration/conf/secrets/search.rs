@@ -25,6 +25,11 @@ pub(crate) fn is_distinctive(value: &str) -> bool {
     value.len() >= MIN_BYTES && is_no_word && value.contains(char::is_alphabetic)
 }
 
+/// A topic goes out, unless a bridge or a built-in program has made it from its client id.
+fn is_public_topic(topic: &str) -> bool {
+    !topic.starts_with(BRIDGE_STATES) && !topic.starts_with(INTERNAL_TOPICS)
+}
+
 /// The values that may be secret, by each form that they take in plain text, JSON and XML.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(super) struct Spellings(BTreeMap<String, String>);
@@ -75,10 +80,15 @@ impl Secrets {
         self.hide_unless(text, |_, _| false)
     }
 
-    /// A topic stays, unless a bridge or a built-in program has made it from its client id.
     pub fn hide_in_topic(&mut self, topic: &str) -> String {
-        let is_derived = topic.starts_with(BRIDGE_STATES) || topic.starts_with(INTERNAL_TOPICS);
-        if is_derived { self.hide_in(topic) } else { topic.to_owned() }
+        if is_public_topic(topic) { topic.to_owned() } else { self.hide_in(topic) }
+    }
+
+    /// Adds a topic or a filter of a run, which an argument of a command may be.
+    pub fn add_topic(&mut self, topic: &str) {
+        if is_public_topic(topic) {
+            self.add_public_text(topic);
+        }
     }
 
     /// Overwrites the secrets in a payload that a broker has made, which may have client ids. Their
@@ -105,8 +115,8 @@ impl Secrets {
         })
     }
 
-    /// `stays` gets the text before and after a secret that is no password.
-    fn hide_unless(&mut self, text: &str, stays: impl Fn(&str, &str) -> bool) -> String {
+    /// `is_topic_level` gets the text before and after a secret.
+    fn hide_unless(&mut self, text: &str, is_topic_level: impl Fn(&str, &str) -> bool) -> String {
         let text = self.hide_logged_users(text);
         if self.spellings.0.is_empty() {
             return text;
@@ -120,7 +130,7 @@ impl Secrets {
                 let is_in_word = before.ends_with(char::is_alphanumeric)
                     || after.starts_with(char::is_alphanumeric);
                 let is_chance = is_in_word && value.len() < LONG_BYTES;
-                let may_stay = stays(before, after) && !self.passwords.contains(value);
+                let may_stay = self.may_stay(value, is_topic_level(before, after));
                 !is_chance && !may_stay && !self.is_public_name(value)
             });
             if let Some((length, value)) = found {
@@ -132,6 +142,17 @@ impl Secrets {
             }
         }
         hidden
+    }
+
+    fn may_stay(&self, secret: &str, may_be_in_topic: bool) -> bool {
+        if self.passwords.contains(secret) {
+            return false;
+        }
+        if !self.unlisted_words.contains(secret) {
+            return may_be_in_topic;
+        }
+        let is_user_name = self.secret_names.contains(secret);
+        self.public_texts.contains(secret) && (may_be_in_topic || !is_user_name)
     }
 
     /// Mosquitto logs the user of each client as `u'NAME'`, so even a short name is found there.

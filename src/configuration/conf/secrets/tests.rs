@@ -54,6 +54,29 @@ fn a_report_loses_distinctive_secrets_and_keeps_words_and_topics() {
 }
 
 #[test]
+fn an_argument_is_replaced_in_any_form_unless_it_goes_out_anyway() {
+    let mut secrets = Secrets::default();
+    let arguments = ["MY_SUPER_SECRET", "my_super_secret", "wJalr/K7MDENG/bPx", "horse and cart"];
+    let script = "connect(getenv('MQTT_CLIENT_ID'), topic='home/kitchen/set')";
+    let words = ["python3", "-c", script, "DeviceToken1111", "Password2222", "BotToken3333"];
+    let words = words.into_iter().chain(arguments);
+    secrets.command(&words.map(str::to_owned).collect::<Vec<_>>());
+    secrets.add_login(Some("DeviceToken1111"), Some("Password2222"));
+    secrets.add_public_text("set `MQTT_CLIENT_ID`");
+    for topic in ["home/kitchen/set", "DeviceToken1111/Password2222", "twinboard/BotToken3333"] {
+        secrets.add_topic(topic);
+    }
+
+    for secret in arguments.into_iter().chain(["DeviceToken1111", "Password2222"]) {
+        let report = secrets.hide_in_report(secret);
+        assert!(is_placeholder(&report), "{report}");
+    }
+    assert_eq!(secrets.hide_in_report("https://h/BotToken3333/a"), "https://h/redacted-4/a");
+    let report = "set `MQTT_CLIENT_ID`, and subscribe to home/kitchen/set and DeviceToken1111/up";
+    assert_eq!(secrets.hide_in_report(report), report);
+}
+
+#[test]
 fn a_typed_password_gets_the_placeholder_that_the_password_file_has() {
     let mut secrets = with_users(&[("ann", "right")]);
     let hash = secrets.hash(&PasswordHash::unsalted(b"right"));

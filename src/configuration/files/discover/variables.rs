@@ -93,13 +93,8 @@ pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
     if path.is_file()
         && let Ok(text) = text_file::read(&path)
     {
-        for (name, value) in Variables::parse(&text).0 {
-            secrets.add_unlisted(&value);
-            // Other values may be topics or their levels, which reports need.
-            let name = name.to_uppercase();
-            if ["PASS", "SECRET", "TOKEN", "KEY"].iter().any(|word| name.contains(word)) {
-                secrets.password(&value);
-            }
+        for value in Variables::parse(&text).0.values() {
+            secrets.add_unlisted(value);
         }
     }
 }

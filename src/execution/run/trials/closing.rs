@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 
+use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_messaging::text::capitalized;
 
 use super::problem::{Problem, Severity};
@@ -12,6 +13,7 @@ use super::results::{Outcome, RatedProblem};
 use super::{Grade, Results, Trial};
 use crate::verdict::{Cause, Diagnosis};
 use crate::world::printed_error::PrintedError;
+use crate::world::snapshot::Snapshot;
 
 /// A failure or a likely mistake.
 #[derive(Debug, Clone, Default)]
@@ -94,6 +96,17 @@ impl Outcome {
 }
 
 impl Results {
+    /// The secrets of the test. An inline script may have the same words as a fix, which has nothing
+    /// from the program.
+    pub fn secrets(&self, snapshot: &Snapshot) -> Secrets {
+        let mut secrets = snapshot.secrets();
+        let fixes = self.sightings().filter_map(|(rated, _)| rated.fix.as_deref());
+        for fix in fixes.chain(self.diagnoses.iter().filter_map(|diagnosis| diagnosis.fix)) {
+            secrets.add_public_text(fix);
+        }
+        secrets
+    }
+
     /// The failures, and then the likely mistakes.
     pub(crate) fn listed_problems(&self) -> Vec<ListedProblem> {
         let mut groups = self.groups();

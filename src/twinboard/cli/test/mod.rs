@@ -187,7 +187,7 @@ fn play(
         let next = tester.next(&run.player.snapshot, now);
         for line in trials::lines(&tester.results).split_off(printed) {
             let print = if prints_to_stdout { output::out_wrapped } else { output::err_wrapped };
-            let line = run.player.snapshot.secrets().hide_in_report(&line);
+            let line = tester.results.secrets(&run.player.snapshot).hide_in_report(&line);
             spinner.suspend(|| print(&(line + "\n")));
             printed += 1;
         }
@@ -215,7 +215,7 @@ fn play(
     let lines = trials::lines(results).into_iter().skip(if prints_to_stdout { printed } else { 0 });
     let text: String =
         lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
-    let mut secrets = snapshot.secrets();
+    let mut secrets = results.secrets(&snapshot);
     let width = terminal::width().filter(|_| prints_to_stdout);
     Ok((report, output::wrapped(&secrets.hide_in_report(&text), width), secrets))
 }
