@@ -80,7 +80,7 @@ trait World {
 
 impl World for RunningWorld {
     fn execute(&mut self, command: Command) {
-        self.commands.send(command).expect("it runs");
+        self.requests.send(command.into()).expect("it runs");
     }
 
     fn next(&mut self) -> Arc<Snapshot> {

@@ -377,8 +377,8 @@ fn the_change_callback_is_called_once_more_after_the_last_snapshot() {
     let (calls, called) = crossbeam_channel::unbounded();
     let changed = move || calls.send(()).expect("an open channel");
     let live = live::start_with(dual_board(), data.path(), changed);
-    let (commands, snapshots) = (live.commands.clone(), live.snapshots.clone());
-    commands.send(Command::Quit).expect("the world runs");
+    let (requests, snapshots) = (live.requests.clone(), live.snapshots.clone());
+    requests.send(Command::Quit.into()).expect("the world runs");
     // Like the GUI, the test reads snapshots only after a call.
     loop {
         let timeout = std::time::Duration::from_secs(30);

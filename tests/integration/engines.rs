@@ -221,7 +221,7 @@ fn clients_of_nats_servers_can_change_to_another_node() {
     subscriber.subscribe("a", QoS::AtLeastOnce).expect("a subscription");
     check(&mut subscriber, "first");
     for action in [Action::Kill, Action::Start] {
-        live.commands.send(on_broker("node1", action)).expect("the world runs");
+        live.requests.send(on_broker("node1", action).into()).expect("the world runs");
     }
     assert!(connect(&mut subscriber, "node3"), "the session is not at the other node");
     check(&mut subscriber, "second");

@@ -239,7 +239,7 @@ impl Board {
 
     fn apply(&self, command: CableCommand) -> Arc<Snapshot> {
         let cable = CableName::new("one");
-        self.live.commands.send(Command::Cable { cable, command }).expect("the world runs");
+        self.live.requests.send(Command::Cable { cable, command }.into()).expect("the world runs");
         self.commands_sent.set(self.commands_sent.get() + 1);
         loop {
             let newest = self.live.snapshots.recv_timeout(TIMEOUT).expect("a snapshot");

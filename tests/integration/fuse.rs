@@ -91,7 +91,7 @@ impl Triangle {
     fn apply(&mut self, cable: &str, command: CableCommand) {
         let before = self.newest.commands_done;
         let command = Command::Cable { cable: CableName::new(cable), command };
-        self.live.commands.send(command).expect("the world runs");
+        self.live.requests.send(command.into()).expect("the world runs");
         self.wait_until("the command is executed", |snapshot| snapshot.commands_done > before);
         assert_eq!(self.newest.last_error, None);
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use twinboard::conf::Folder;
 use twinboard::run::spec::{ManualStep, RunSpec};
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 
 fn twinboard(args: &[&str]) -> Output {
     let program = env!("CARGO_BIN_EXE_twinboard");
@@ -64,7 +64,7 @@ fn the_report_of_an_edited_run_expects_what_its_last_files_expect() {
     let mut edited = Folder::builtin("dual-board").expect("a built-in scenario");
     edited.rename_preset_sensor("card1_monitor", 0, "door").expect("renamed");
     let mut spec = run_spec(5);
-    let action = PrivateStep::Edit(edited.files).into();
+    let action = StepAction::Edit(edited.files);
     spec.manual_steps.push(ManualStep { at: Duration::from_secs(100), after_turn: 0, action });
     std::fs::write(&path, spec.text().expect("text")).expect("a file");
     let run = twinboard(&["replay", &path]);

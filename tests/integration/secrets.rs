@@ -13,7 +13,6 @@ use twinboard::broker::password::PasswordHash;
 use twinboard::conf::Folder;
 use twinboard::run::spec::RunSpec;
 use twinboard::run::timeline::{Controller, Timeline};
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::system::{self, System};
 use twinboard_execution::report::export;
@@ -433,7 +432,7 @@ fn a_link_has_the_checksum_of_its_run_after_an_edit_and_a_typed_login() {
     };
     let mut controller = Controller::new(timeline(spec));
     let console = |login: &str| {
-        Request::Step(PrivateStep::Console(format!("mosquitto_sub -h hub -t a {login}")))
+        Request::from(system::Command::Console(format!("mosquitto_sub -h hub -t a {login}").into()))
     };
     let control = |control| Request::from(system::Command::RunControl(control));
     let jump =

@@ -9,4 +9,3 @@
 
 pub mod markers;
 pub(crate) mod paths;
-mod steps;

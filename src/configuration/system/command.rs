@@ -17,7 +17,7 @@ use twinboard_messaging::program::SensorName;
 use super::name::{BridgeName, CableName, HostName, NodeName};
 use super::run_control::RunControl;
 use super::{Role, System};
-use crate::conf::scenario::{StepAction, StepTarget};
+use crate::conf::scenario::{ConsoleLine, StepAction, StepTarget};
 use crate::files::folder::Folder;
 
 /// A command to a world. Its effects are in the next snapshots and in the trace.
@@ -29,6 +29,10 @@ pub enum Command {
     Set { program: NodeName, sensor: SensorName, value: Value },
     /// Makes a counter publish `count` more numbers at once, or a board with sensors its states again.
     Publish { program: NodeName, count: u64 },
+    /// Lets a counter go on beyond its limit.
+    KeepCounting { program: NodeName },
+    /// Runs a command in Twinboard's console, such as `mosquitto_pub -t a -m b`.
+    Console(ConsoleLine),
     /// Publishes a message over the MQTT connection of a program.
     Message { program: NodeName, message: Message },
     /// Starts, stops, kills or freezes a node. A broker has the name of its board.
@@ -45,6 +49,8 @@ pub enum Command {
     Cable { cable: CableName, command: CableCommand },
     /// Makes a board's disk full or slow. `None` repairs the disk.
     Disk { board: HostName, fault: Option<DiskFault> },
+    /// Gives a board an empty disk. Its broker must not run.
+    EraseDisk { board: HostName },
     /// Closes, once, the connections on which a packet was dropped. MQTT sends such a packet again
     /// only on a new connection.
     Reconnect,
@@ -116,7 +122,7 @@ impl fmt::Display for DiskFault {
     }
 }
 
-/// The command for a step that is not a wait.
+/// The command for a step that is neither a wait nor an edit.
 #[doc(hidden)]
 pub fn to_command(action: &StepAction) -> Command {
     match action {
@@ -154,6 +160,12 @@ pub fn to_command(action: &StepAction) -> Command {
         StepAction::EndSession { board, client } => {
             Command::EndSession { board: HostName::new(board), client: ClientId::new(client) }
         }
+        StepAction::Console(line) => Command::Console(line.clone()),
+        StepAction::EraseDisk(board) => Command::EraseDisk { board: HostName::new(board) },
+        StepAction::KeepCounting(program) => {
+            Command::KeepCounting { program: NodeName::new(program) }
+        }
+        StepAction::Edit(_) => unreachable!("the command for an edit needs its system"),
         StepAction::Wait(_) | StepAction::WaitUntil { .. } => {
             unreachable!("a wait sends no command")
         }
@@ -165,10 +177,6 @@ pub fn to_command(action: &StepAction) -> Command {
 /// # Errors
 /// When no step of a script can send this command.
 pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, String> {
-    // Some steps have no public variant, and travel encoded in another command.
-    if let Some(step) = command.private_step() {
-        return Ok(step.into());
-    }
     let node_or_bridge_step = |action: Action, target: StepTarget| match action {
         Action::Start => StepAction::Start(target),
         Action::Stop => StepAction::Stop(target),
@@ -219,6 +227,9 @@ pub fn to_step_action(command: &Command, system: &System) -> Result<StepAction, 
         Command::EndSession { board, client } => {
             StepAction::EndSession { board: board.to_string(), client: client.to_string() }
         }
+        Command::Console(line) => StepAction::Console(line.clone()),
+        Command::EraseDisk { board } => StepAction::EraseDisk(board.to_string()),
+        Command::KeepCounting { program } => StepAction::KeepCounting(program.to_string()),
         Command::RetryNow { .. }
         | Command::Reconnect
         | Command::Judge

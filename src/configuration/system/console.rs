@@ -85,7 +85,7 @@ impl System {
     /// If a step of the script has a line that names no broker, or one that would turn it away.
     pub(super) fn check_console_steps(&self) -> Result<(), String> {
         self.steps.iter().try_for_each(|step| {
-            let Some(Ok(line)) = step.action.console_line().as_deref().map(Line::parse) else {
+            let Some(Ok(line)) = step.action.console_line().map(Line::parse) else {
                 return Ok(());
             };
             let target = self.console_target(&line, |_| None);

@@ -22,7 +22,7 @@ impl System {
             }
         }
         for line in self.steps.iter().filter_map(|step| step.action.console_line()) {
-            secrets.console_line(&line);
+            secrets.console_line(line);
         }
         secrets
     }

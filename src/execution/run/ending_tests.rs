@@ -7,9 +7,7 @@
 
 use std::time::Duration;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{
     Action, CableName, Command, DiskFault, HostName, NodeName, System,
 };
@@ -43,7 +41,7 @@ fn fault(cable: &str, fault: &str) -> Command {
 
 /// The command that runs a line such as `mosquitto_pub …` as a simulated client.
 fn console(line: &str) -> Command {
-    to_command(&PrivateStep::Console(line.to_owned()).into())
+    Command::Console(line.into())
 }
 
 /// A copy of the world after these commands.

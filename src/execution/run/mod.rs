@@ -33,5 +33,3 @@ mod tests;
 pub mod timeline;
 #[doc(hidden)]
 pub mod trials;
-
-pub use crate::compat::preview;

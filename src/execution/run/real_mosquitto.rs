@@ -13,7 +13,7 @@ use twinboard_configuration::system::{CableName, Command, System};
 use crate::run::player::{COMMAND_TIMEOUT, ScriptTarget, WaitFor};
 use crate::trace::{Entry, Event};
 use crate::world::live::data::Data;
-use crate::world::live::{self, Options};
+use crate::world::live::{self, Options, PortChoice};
 use crate::world::{RunningWorld, Snapshot};
 
 pub(crate) struct RealMosquitto {
@@ -40,13 +40,15 @@ impl RealMosquitto {
                 sender.send(publish).expect("the world ends first");
             }
         };
+        let state = Data::new(Some(data.path()), "test").expect("a root is given");
         let options = Options {
-            data: Data::new(Some(data.path()), "test").expect("a root is given"),
-            auto_ports: true,
-            offset: time::UtcOffset::UTC,
-            program_path: crate::testing::in_repository("tests/as-mosquitto.sh"),
-            changed: Box::new(|| {}),
+            ports: PortChoice::Free,
             entries: Some(Box::new(on_entry)),
+            ..Options::new(
+                state,
+                crate::testing::in_repository("tests/as-mosquitto.sh"),
+                time::UtcOffset::UTC,
+            )
         };
         let world = live::start(system, options).expect("threads");
         let started = Instant::now();
@@ -69,7 +71,7 @@ impl ScriptTarget for RealMosquitto {
     /// simulated time rely on that.
     fn send(&mut self, command: Command) -> Result<(), Infallible> {
         self.publishes.try_iter().for_each(drop);
-        self.world().commands.send(command.clone()).expect("it runs");
+        self.world().requests.send(command.clone().into()).expect("it runs");
         if let Command::Message { program, .. } | Command::Publish { program, .. } = command {
             let end = Instant::now() + COMMAND_TIMEOUT;
             let mut publishes = std::iter::from_fn(|| self.publishes.recv_deadline(end).ok());

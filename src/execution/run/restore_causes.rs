@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
 use twinboard_configuration::system::command::to_step_action;
 use twinboard_configuration::system::{Command, NodeName, Role, System};
@@ -171,7 +170,7 @@ impl Restart {
                     "-n",
                 ];
                 let line = command::text(&words.map(str::to_owned));
-                steps.push((deletion.at, PrivateStep::Console(line).into()));
+                steps.push((deletion.at, StepAction::Console(line.into())));
             }
         }
         steps.sort_by_key(|(at, _)| *at);

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use twinboard_configuration::conf::scenario::{Condition, PrivateStep, Step, StepAction};
+use twinboard_configuration::conf::scenario::{Condition, Step, StepAction};
 use twinboard_configuration::system::command::{Command, to_command};
 use twinboard_messaging::program::ConnectionState;
 use twinboard_messaging::program::console::Work;
@@ -204,8 +204,7 @@ impl Script {
             return None;
         }
         let mut why = snapshot.lab.why_not_done.clone();
-        let private_step = self.steps[index].action.private_step();
-        if why.is_none() && matches!(private_step, Some(PrivateStep::Console(_))) {
+        if why.is_none() && matches!(self.steps[index].action, StepAction::Console(_)) {
             let until = self.console_since.unwrap_or(now) + MAX_FIRST_CONNECT;
             if is_console_busy(snapshot) && now < until {
                 return None;

@@ -10,9 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{
     Action, BridgeName, CableName, Command, HostName, NodeName, System,
 };
@@ -293,7 +291,7 @@ impl SimLab {
 
     /// Runs a `mosquitto_pub` or `mosquitto_sub` command line.
     pub fn console(&mut self, line: &str) -> &mut Self {
-        self.execute(to_command(&PrivateStep::Console(line.to_owned()).into()))
+        self.execute(Command::Console(line.into()))
     }
 
     pub fn execute(&mut self, command: Command) -> &mut Self {

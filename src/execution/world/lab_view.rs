@@ -97,9 +97,6 @@ pub struct LabView {
 /// What only a live world has.
 #[derive(Debug, Clone)]
 pub struct LiveView {
-    /// Only for `compat/windows.rs`. The windows send through their outbox.
-    #[cfg(not(target_arch = "wasm32"))]
-    pub requests: crossbeam_channel::Sender<super::request::Request>,
     pub programs: BTreeMap<NodeName, CommandView>,
     /// Whether the trace is ahead of the verdict, which is renewed less often than the snapshots.
     pub has_unjudged_entries: bool,

@@ -4,7 +4,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::consent::Code;
 use twinboard_configuration::system::{CableName, Command, HostName, NodeName, System};
 use twinboard_messaging::mqtt::Message;
@@ -14,13 +13,10 @@ use crate::verdict::ledger::SessionKey;
 /// This many requests may wait for a world.
 pub const MAX_WAITING_REQUESTS: usize = 256;
 
-/// A request to a world. Its `Debug` leaves out the passwords of steps and of HTTP calls.
+/// A request to a world. Its `Debug` leaves out the passwords of console lines and of HTTP calls.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Request {
-    /// A command of the public API, such as "kill this broker".
     Command(Command),
-    /// A step of a script for which the public API has no command.
-    Step(PrivateStep),
     Live(LiveRequest),
 }
 
@@ -140,9 +136,9 @@ impl LiveRequest {
     pub(crate) const NEEDS_REAL_TIME: &str = "this is possible only in real time";
 }
 
-impl From<PrivateStep> for Request {
-    fn from(step: PrivateStep) -> Self {
-        Self::Step(step)
+impl From<Command> for Request {
+    fn from(command: Command) -> Self {
+        Self::Command(command)
     }
 }
 

@@ -11,18 +11,14 @@ use twinboard_configuration::system::Command;
 
 use super::request::Request;
 use super::snapshot::Snapshot;
-use crate::compat;
 
 /// The handle of a running world.
 #[derive(Debug)]
 pub struct RunningWorld {
-    /// Takes commands. The world ends when this is dropped.
-    pub commands: Sender<Command>,
+    /// Takes [commands](Command), with `.into()`. The world ends when the last sender is dropped.
+    pub requests: Sender<Request>,
     /// Gives the newest snapshot. Older ones are dropped.
     pub snapshots: Receiver<Arc<Snapshot>>,
-    /// The channel that the world reads.
-    #[doc(hidden)]
-    pub requests: Sender<Request>,
     thread: JoinHandle<()>,
 }
 
@@ -34,9 +30,8 @@ impl RunningWorld {
         snapshots: Receiver<Arc<Snapshot>>,
         run: impl FnOnce() + Send + 'static,
     ) -> io::Result<Self> {
-        let commands = compat::commands::channel_to(requests.clone())?;
         let thread = thread::Builder::new().name(name.to_owned()).spawn(run)?;
-        Ok(Self { commands, snapshots, requests, thread })
+        Ok(Self { requests, snapshots, thread })
     }
 
     /// Ends the world and waits for its thread. A live world stops all nodes cleanly.
@@ -44,7 +39,7 @@ impl RunningWorld {
     /// # Panics
     /// If the world's thread panicked, which is a defect.
     pub fn end(self) {
-        if self.commands.send(Command::Quit).is_err() {
+        if self.requests.send(Command::Quit.into()).is_err() {
             tracing::debug!("the world has ended already");
         }
         if let Err(panic) = self.thread.join() {

@@ -136,7 +136,11 @@ impl Program for Alarm {
             Input::Subscribed => self.state.shown.subscribed = true,
             Input::Message { payload, .. } => outputs.extend(self.receive(now, &payload)),
             Input::Acknowledged(token) => self.is_acknowledged |= token == Token(self.published),
-            Input::Time | Input::PublishNumbers(_) | Input::Toggle(_) | Input::Set(..) => {}
+            Input::Time
+            | Input::PublishNumbers(_)
+            | Input::KeepCounting
+            | Input::Toggle(_)
+            | Input::Set(..) => {}
         }
         self.state.shown.unsent = u64::from(!self.is_acknowledged);
         outputs

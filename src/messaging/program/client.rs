@@ -191,7 +191,7 @@ impl Program for Client {
             }
             Input::Acknowledged(token) => drop(self.waiting.remove(&token)),
             Input::Time => outputs = self.publish_due(now),
-            Input::PublishNumbers(_) | Input::Toggle(_) | Input::Set(..) => {}
+            Input::PublishNumbers(_) | Input::KeepCounting | Input::Toggle(_) | Input::Set(..) => {}
         }
         self.show();
         outputs

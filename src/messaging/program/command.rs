@@ -319,7 +319,10 @@ impl Program for Mirror {
             }
             Input::Toggle(name) => drop(self.click(now, &name, None)),
             Input::Set(name, value) => drop(self.click(now, &name, Some(&value))),
-            Input::Acknowledged(_) | Input::PublishNumbers(_) | Input::Time => {}
+            Input::Acknowledged(_)
+            | Input::PublishNumbers(_)
+            | Input::KeepCounting
+            | Input::Time => {}
         }
         Vec::new()
     }

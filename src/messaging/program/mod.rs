@@ -99,6 +99,8 @@ pub enum Input {
     Set(SensorName, Value),
     /// A counter is to publish this many more numbers at once. A board with sensors publishes its states again.
     PublishNumbers(u64),
+    /// A counter is to go on beyond its limit.
+    KeepCounting,
     /// The program's deadline has passed.
     Time,
 }

@@ -17,7 +17,7 @@ use twinboard_configuration::system::System;
 use twinboard_configuration::system::consent::Code;
 use twinboard_execution::run::lesson;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_messaging::text::visible;
 
 use super::process::output::{self, outln};
@@ -149,10 +149,10 @@ fn check(folder: &Folder, offset: UtcOffset) -> anyhow::Result<Vec<Mistake>> {
         }
         let state = tempfile::tempdir()?;
         let data = Data::new(Some(state.path()), &system.name).map_err(|why| anyhow!(why))?;
-        let program_path = open::program_path()?;
-        let changed = Box::new(|| {});
-        let options =
-            Options { data, auto_ports: true, offset, program_path, changed, entries: None };
+        let options = Options {
+            ports: PortChoice::Free,
+            ..Options::new(data, open::program_path()?, offset)
+        };
         let (stop, stopped) = bounded(1);
         signals::on_stop(move || drop(stop))?;
         let live = live::start(system.without_journals(), options)?;

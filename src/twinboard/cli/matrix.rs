@@ -22,7 +22,7 @@ use twinboard_execution::report::{self, Report};
 use twinboard_execution::run::matrix::{self, Trial};
 use twinboard_execution::run::player::ScriptTarget;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 
 use super::open;
 use super::process::terminal::progress_bar;
@@ -167,14 +167,12 @@ fn run_trial(
     let root = tempfile::tempdir().context("no temporary folder can be made for a trial")?;
     let data = Data::new(Some(root.path()), "trial").map_err(|error| anyhow!(error))?;
     let steps = system.steps.clone();
-    let program_path = open::program_path()?;
-    let changed = Box::new(|| {});
-    let live = live::start_with(
-        live::LabOptions { rumqttd: Purpose::Measurement, ..live::LabOptions::default() },
-        system,
-        Options { data, auto_ports: true, offset, program_path, changed, entries: None },
-    )
-    .context("the trial's system cannot be started")?;
+    let options = Options {
+        ports: PortChoice::Free,
+        rumqttd: Purpose::Measurement,
+        ..Options::new(data, open::program_path()?, offset)
+    };
+    let live = live::start(system, options).context("the trial's system cannot be started")?;
     let stopped = stopped.clone();
     let started = Instant::now();
     let mut target = LiveTarget { live: &live, stopped, started };

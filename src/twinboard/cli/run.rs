@@ -19,7 +19,7 @@ use twinboard_execution::engine::mosquitto_conf::{Replacements, derive_conf};
 use twinboard_execution::engine::{free_ports, mosquitto};
 use twinboard_execution::report::{Report, Supplement};
 use twinboard_execution::world::live::data::last_use::LastUse;
-use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
@@ -78,19 +78,16 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     let by_hand = if run.by_hand { Some(run.step_input(&folder)?) } else { None };
     let trace_sink = run.report_args.trace_sink(&system, Some(offset))?;
     let auto_ports = run.scenario_args.uses_free_ports(&folder, &system);
-    let changed = Box::new(|| {});
-    let entries = trace_sink.listener();
-    let program_path = open::program_path()?;
-    let options = Options { data, auto_ports, offset, program_path, changed, entries };
-    let (stop, stopped) = bounded(1);
-    signals::on_stop(move || drop(stop))?;
-    let lab = LabOptions {
+    let options = Options {
+        ports: if auto_ports { PortChoice::Free } else { PortChoice::Conf },
+        entries: trace_sink.listener(),
         folder: folder.path().map(Into::into),
         allows_commands: run.allow_commands,
-        ..LabOptions::default()
+        ..Options::new(data, open::program_path()?, offset)
     };
-    let live =
-        live::start_with(lab, system.clone(), options).context("the scenario cannot be started")?;
+    let (stop, stopped) = bounded(1);
+    signals::on_stop(move || drop(stop))?;
+    let live = live::start(system.clone(), options).context("the scenario cannot be started")?;
     let mut target = LiveTarget { live: &live, stopped, started: Instant::now() };
     let report = play_script(&mut target, &system, auto_ports, by_hand);
     // Before the end of the world, so that the shutdown is not part of the trace.

@@ -36,7 +36,7 @@ use twinboard_execution::run::spec::{HOST, RunSpec};
 use twinboard_execution::run::timeline::{self, Timeline};
 use twinboard_execution::world::RunningWorld;
 use twinboard_execution::world::live::data::last_use::LastUse;
-use twinboard_execution::world::live::{self, LabOptions, Options, PortChoice};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_execution::world::request::Request;
 use twinboard_execution::world::stored_data::StartNote;
 use twinboard_messaging::net;
@@ -115,14 +115,22 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     let (lab, options) = windows.start(folder, root, open::program_path()?, offset, changed)?;
     let RunningWorld { snapshots, requests, .. } = &lab.world;
     signals::on_stop(quit(requests))?;
-    let private = lab.private_options(std::env::vars_os());
-    let shown = gui::open_with(options, private, snapshots.clone(), requests.clone(), ready);
+    let options = gui::Options { part_of_plan: part_of_plan(std::env::vars_os()), ..options };
+    let shown = gui::open(options, snapshots.clone(), requests.clone(), ready);
     let keeper = Arc::clone(&lab.keeper);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &keeper.engines_for(&next.choice), &windows.variables()),
+        Some(next) => open_next(&next, &keeper.engines_for(&next), &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
+}
+
+/// The part of the plan for a class with which a process with these environment variables begins.
+fn part_of_plan(
+    mut variables: impl Iterator<Item = (OsString, OsString)>,
+) -> Option<gui::PlanPart> {
+    let (_, part) = variables.find(|(name, _)| name == PART_OF_PLAN)?;
+    gui::PlanPart::named(part.to_str()?)
 }
 
 /// A system that runs in real time for the windows.
@@ -133,19 +141,6 @@ struct RunningLab {
 }
 
 impl RunningLab {
-    /// The private options of its windows, in a process with these environment variables.
-    fn private_options(
-        &self,
-        mut variables: impl Iterator<Item = (OsString, OsString)>,
-    ) -> gui::PrivateOptions {
-        let part = variables.find(|(name, _)| name == PART_OF_PLAN);
-        gui::PrivateOptions {
-            only: None,
-            data_keeper: Some(self.keeper.clone()),
-            part_of_plan: part.and_then(|(_, part)| gui::PlanPart::named(part.to_str()?)),
-        }
-    }
-
     /// Stops the system and releases its data, which the next scenario may need.
     fn end(self) {
         self.world.end();
@@ -169,16 +164,24 @@ impl Windows {
         let opened = open::open(&mut folder, args, &root, offset, Purpose::Windows)?;
         let start_notes = if args.fresh { Vec::new() } else { start_notes(&opened) };
         let Opened { system, data, lock, draft, .. } = opened;
-        let has_ports_option = args.ports.is_some();
-        let ports = if has_ports_option { PortChoice::Conf } else { PortChoice::ConfOrFree };
-        let auto_ports = has_ports_option && args.uses_free_ports(&folder, &system);
-        let lab = LabOptions {
+        let ports = if args.ports.is_none() {
+            PortChoice::ConfOrFree
+        } else if args.uses_free_ports(&folder, &system) {
+            PortChoice::Free
+        } else {
+            PortChoice::Conf
+        };
+        let header = Header::new(&system.name, offset.whole_seconds());
+        let trace = self.trace_files.open(&header, &system.secrets(), None, false)?;
+        let live_options = Options {
             ports,
+            changed,
+            entries: trace.listener(),
             folder: working_folder(&folder),
             lock: Some(lock),
             start_notes,
             unassigned: root.unassigned(&data),
-            ..LabOptions::default()
+            ..Options::new(data.clone(), program_path, offset)
         };
         let mut keeper = Keeper::new(root, data.clone(), gui::Mode::Real, offset);
         keeper.found_draft = draft;
@@ -194,14 +197,10 @@ impl Windows {
                 ..source(folder, &open::host_name(), Some(&keeper))
             }),
             scenarios: Some(open::scenarios(Some(&keeper.root))),
-            lesson: None,
+            data_keeper: Some(keeper.clone()),
+            ..gui::Options::default()
         };
-        let header = Header::new(&system.name, offset.whole_seconds());
-        let trace = self.trace_files.open(&header, &system.secrets(), None, false)?;
-        let entries = trace.listener();
-        let live_options = Options { data, auto_ports, offset, program_path, changed, entries };
-        let world = live::start_with(lab, system, live_options)
-            .context("the scenario cannot be started")?;
+        let world = live::start(system, live_options).context("the scenario cannot be started")?;
         Ok((RunningLab { world, trace, keeper }, options))
     }
 
@@ -267,9 +266,10 @@ pub(super) fn ask_and_restart(
         correction.offer(open::scenarios(root));
         let status = match gui::correct(&folder.name, correction)? {
             Some(gui::AfterCorrection::Start) => start_again(program)?,
-            Some(gui::AfterCorrection::OpenAnother(choice, engine)) => {
-                let engine = engine.map(|engine| EngineOverride { board: None, engine });
-                open_next(&gui::Next { choice, part_of_plan: None }, engine.as_slice(), variables)?
+            Some(gui::AfterCorrection::OpenAnother(choice)) => {
+                let engine =
+                    choice.engine.clone().map(|engine| EngineOverride { board: None, engine });
+                open_next(&choice, engine.as_slice(), variables)?
             }
             None => ExitCode::FAILURE,
         };
@@ -287,19 +287,19 @@ pub(super) fn ask_and_restart(
 
 /// Starts the program again with the scenario or lesson that the user has chosen in a window.
 fn open_next(
-    next: &gui::Next,
+    next: &gui::Choice,
     engines: &[EngineOverride],
     variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<ExitCode> {
     let mut program = process::Command::new(open::program_path()?);
     program.envs(next_variables(next)).envs(variables.iter().cloned());
-    program.args(next_arguments(&next.choice, engines));
+    program.args(next_arguments(next, engines));
     start_again(program)
 }
 
 /// The environment variables for what the user has chosen. They replace those of an earlier choice.
-fn next_variables(next: &gui::Next) -> [(OsString, OsString); 3] {
-    let theme = format!("{:?}", next.choice.theme);
+fn next_variables(next: &gui::Choice) -> [(OsString, OsString); 3] {
+    let theme = format!("{:?}", next.theme);
     let part = next.part_of_plan.map_or_default(|part| format!("{part:?}"));
     [(ERROR_WINDOW, "1".to_owned()), (gui::THEME, theme), (PART_OF_PLAN, part)]
         .map(|(name, value)| (name.into(), value.into()))
@@ -468,13 +468,12 @@ fn show_simulated(
     let variables = one_window_variable(options.one_window);
     let keeper = keeper.map(Arc::new);
     let data_keeper = keeper.clone().map(|keeper| keeper as Arc<dyn DataKeeper>);
-    let private = gui::PrivateOptions { data_keeper, ..gui::PrivateOptions::default() };
-    let shown =
-        gui::open_with(options, private, worker.snapshots.clone(), worker.requests.clone(), ready);
+    let options = gui::Options { data_keeper, ..options };
+    let shown = gui::open(options, worker.snapshots.clone(), worker.requests.clone(), ready);
     worker.end();
     match shown? {
         Some(next) => {
-            let engines = keeper.map_or_default(|keeper| keeper.engines_for(&next.choice));
+            let engines = keeper.map_or_default(|keeper| keeper.engines_for(&next));
             open_next(&next, &engines, variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),

@@ -6,5 +6,3 @@ pub(crate) mod data_folders;
 pub(crate) mod log_filter;
 #[cfg(feature = "live")]
 pub(crate) mod site_pages;
-#[cfg(not(target_arch = "wasm32"))]
-pub(crate) mod windows;

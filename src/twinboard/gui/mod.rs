@@ -40,24 +40,20 @@ use egui::IconData;
 pub(crate) use self::app::desktop::open;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::desktop::{Options, Waker};
-#[cfg(feature = "live")]
-pub(crate) use self::app::desktop::{PrivateOptions, open_with};
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::screen;
 #[cfg(not(target_arch = "wasm32"))]
 pub use self::app::screen::{DisplayError, display_available};
+#[cfg(not(target_arch = "wasm32"))]
+pub use self::app::start::show_error;
 #[cfg(feature = "live")]
 pub(crate) use self::app::start::{ask, correct};
-#[cfg(not(target_arch = "wasm32"))]
-pub use self::app::start::{ask_for_brokers, show_error};
 #[cfg(all(test, feature = "live"))]
 pub(crate) use self::app::test_app::TestApp;
 pub use self::app::web_page::{Browser, Files, Page};
-pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(feature = "live")]
-pub(crate) use self::dialogs::chooser::{Next, PlanPart};
-#[cfg(not(target_arch = "wasm32"))]
-pub use crate::compat::windows::run;
+pub(crate) use self::dialogs::chooser::PlanPart;
+pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(feature = "live")]
 pub(crate) use editor::correction::{AfterCorrection, Correction};
 #[cfg(feature = "live")]

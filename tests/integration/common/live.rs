@@ -6,7 +6,7 @@ use time::UtcOffset;
 use twinboard::system::System;
 use twinboard::world::RunningWorld;
 use twinboard::world::live::data::Data;
-use twinboard::world::live::{self, Options};
+use twinboard::world::live::{self, Options, PortChoice};
 
 pub fn start(system: System, data: &Path) -> RunningWorld {
     start_with(system, data, || {})
@@ -25,17 +25,12 @@ pub fn start_with(
 /// Starts a live world at the ports of its config files.
 #[cfg(target_os = "linux")]
 pub fn start_at_own_ports(system: System, data: &Path) -> RunningWorld {
-    let options = Options { auto_ports: false, ..options(&system, data) };
+    let options = Options { ports: PortChoice::Conf, ..options(&system, data) };
     live::start(system, options).expect("threads and ports")
 }
 
 pub fn options(system: &System, data: &Path) -> Options {
-    Options {
-        data: Data::new(Some(data), &system.name).expect("a data folder"),
-        auto_ports: true,
-        offset: UtcOffset::UTC,
-        program_path: env!("CARGO_BIN_EXE_twinboard").into(),
-        changed: Box::new(|| {}),
-        entries: None,
-    }
+    let data = Data::new(Some(data), &system.name).expect("a data folder");
+    let program = env!("CARGO_BIN_EXE_twinboard").into();
+    Options { ports: PortChoice::Free, ..Options::new(data, program, UtcOffset::UTC) }
 }

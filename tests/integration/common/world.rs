@@ -56,7 +56,7 @@ impl World {
 
     /// Sends a command, and waits until it is executed; returns its error.
     pub fn execute(&mut self, command: Command) -> Option<String> {
-        self.live.commands.send(command).expect("the world runs");
+        self.live.requests.send(command.into()).expect("the world runs");
         self.commands_sent += 1;
         let sent = self.commands_sent;
         self.wait_until("the command is executed", |snapshot| snapshot.commands_done >= sent);

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use twinboard_messaging::mqtt::{Filter, PacketKind};
 
 use super::read::ScenarioReader;
-use super::{Expectation, PrivateStep, Scenario, Step, StepAction};
+use super::{Expectation, Scenario, Step, StepAction};
 use crate::conf::engine::Engine;
 use crate::conf::error::ConfError;
 
@@ -106,10 +106,7 @@ impl Task {
     #[doc(hidden)]
     #[must_use]
     pub fn with_line(&self, line: &str) -> Self {
-        let first = [
-            StepAction::Wait(Duration::from_secs(1)),
-            PrivateStep::Console(line.to_owned()).into(),
-        ];
+        let first = [StepAction::Wait(Duration::from_secs(1)), StepAction::Console(line.into())];
         let first = first.map(|action| Step { line: self.line, ..action.into() });
         Self { steps: first.into_iter().chain(self.steps.clone()).collect(), ..self.clone() }
     }

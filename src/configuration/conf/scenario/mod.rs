@@ -8,7 +8,6 @@ mod condition_text;
 mod explore;
 pub mod lesson;
 pub mod markdown;
-mod private_step;
 mod raw;
 pub(crate) mod read;
 mod read_faults;
@@ -32,12 +31,10 @@ use twinboard_messaging::program::{Link, SensorName, Setup};
 use super::engine::Engine;
 use super::error::ConfError;
 
-#[doc(hidden)]
-pub use self::private_step::PrivateStep;
 #[cfg(feature = "live")]
 #[doc(hidden)]
 pub use self::step::FORMS;
-pub use self::step::{STEP_ACTIONS, StepAction, StepTarget};
+pub use self::step::{ConsoleLine, STEP_ACTIONS, StepAction, StepTarget};
 
 pub use self::breach::BreachKind;
 pub use self::explore::{ExploreLimits, FailureKind};

@@ -8,9 +8,7 @@ use toml::{Spanned, Table, Value};
 use super::raw::{CableAction, Entries, located};
 use super::read::{ScenarioReader, suggestion};
 use super::step::StepAction;
-use super::{
-    BreachKind, Condition, Counts, DEFAULT_WITHIN, Expectation, PrivateStep, STEP_ACTIONS, Step,
-};
+use super::{BreachKind, Condition, Counts, DEFAULT_WITHIN, Expectation, STEP_ACTIONS, Step};
 
 impl ScenarioReader<'_> {
     pub(super) fn step(&mut self, raw: Spanned<Entries>) -> Option<Step> {
@@ -74,13 +72,10 @@ impl ScenarioReader<'_> {
         if key == "fault" && !self.check_fault_keys(at, &value) {
             return None;
         }
-        let is_private = PrivateStep::KEYS.contains(&key.as_str());
         let is_cable_action = CableAction::KEYS.contains(&key.as_str());
         let entry = Value::Table(Table::from_iter([(key, value)]));
         let action = if is_cable_action {
             self.parse::<CableAction>(at, entry)?.into()
-        } else if is_private {
-            self.parse::<PrivateStep>(at, entry)?.into()
         } else {
             self.parse(at, entry)?
         };

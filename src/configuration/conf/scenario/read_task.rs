@@ -8,7 +8,7 @@ use toml::{Spanned, Value};
 use super::lesson::{Answer, DecisivePacket, Extras, Otherwise, Solution, Task};
 use super::raw::{Entries, located};
 use super::read::ScenarioReader;
-use super::{Expectation, PrivateStep};
+use super::{Expectation, StepAction};
 use crate::conf::toml_error;
 
 /// A `toml` block of a lesson, as serde reads it.
@@ -171,7 +171,7 @@ impl ScenarioReader<'_> {
         if change.is_some() {
             self.add_mistake(span.start, "a goal has `solution` or `console`, but not both", None);
         }
-        self.check_private_step(span.start, &PrivateStep::Console(new.clone()));
+        self.check_action(span.start, &StepAction::Console(new.as_str().into()));
         Some(Spanned::new(span, Solution { file: String::new(), old: String::new(), new, line: 0 }))
     }
 

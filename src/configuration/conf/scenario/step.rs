@@ -2,6 +2,7 @@
 //! This file has their forms in `scenario.toml`, their words in reports, and the checks that the
 //! names in them exist. It executes nothing: `system/command.rs` makes a command of each action.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -10,12 +11,12 @@ use twinboard_messaging::cable;
 use twinboard_messaging::mqtt::Message;
 use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::program::SensorName;
-use twinboard_messaging::program::console;
+use twinboard_messaging::program::console::{self, Line};
 use twinboard_messaging::program::sensor::plain_text;
 
 use super::read::ScenarioReader;
 use super::read_programs::PUBLISH_COUNT;
-use super::{Condition, PrivateStep, raw};
+use super::{Condition, raw};
 
 macro_rules! actions {
     ($($key:literal = $example:literal $meaning:literal)*) => {
@@ -148,13 +149,45 @@ pub enum StepAction {
     /// In a file, `within` is a key of the step.
     #[serde(skip)]
     WaitUntil { condition: Condition, within: Duration },
+    /// Run a command in Twinboard's console, such as `mosquitto_pub -t a -m b`.
+    Console(ConsoleLine),
+    /// Give a board an empty disk. Its broker must not run.
+    EraseDisk(String),
+    /// Let a counter go on beyond its limit.
+    KeepCounting(String),
+    /// Run these files from now on. Only a simulated run has this step, and no script.
+    #[serde(skip)]
+    Edit(BTreeMap<String, String>),
+}
+
+/// A command for the console. It can contain a password, which `Display` and `Debug` leave out.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct ConsoleLine(pub String);
+
+impl<T: Into<String>> From<T> for ConsoleLine {
+    fn from(line: T) -> Self {
+        Self(line.into())
+    }
+}
+
+impl fmt::Display for ConsoleLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&console::without_passwords(&self.0))
+    }
+}
+
+impl fmt::Debug for ConsoleLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 impl StepAction {
     /// The command of a `console` step.
     #[doc(hidden)]
-    pub fn console_line(&self) -> Option<String> {
-        let PrivateStep::Console(line) = self.private_step()? else { return None };
+    pub fn console_line(&self) -> Option<&str> {
+        let Self::Console(ConsoleLine(line)) = self else { return None };
         Some(line)
     }
 
@@ -183,9 +216,11 @@ impl StepAction {
             | Self::PowerOn(name)
             | Self::DiskFull(name)
             | Self::DiskOk(name)
+            | Self::EraseDisk(name)
+            | Self::KeepCounting(name)
             | Self::DiskSlow { board: name, .. }
             | Self::EndSession { board: name, .. } => Some(name),
-            Self::Wait(_) | Self::WaitUntil { .. } => None,
+            Self::Wait(_) | Self::WaitUntil { .. } | Self::Console(_) | Self::Edit(_) => None,
         }
     }
 
@@ -254,9 +289,6 @@ impl TryFrom<WrittenTarget> for StepTarget {
 
 impl fmt::Display for StepAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(step) = self.private_step() {
-            return step.fmt(f);
-        }
         match self {
             Self::Toggle { program, sensor } => write!(f, "toggle {} on {program}", sensor.title()),
             Self::Set { program, sensor, ok, to } => {
@@ -290,6 +322,10 @@ impl fmt::Display for StepAction {
             Self::WaitUntil { condition, within } => {
                 write!(f, "wait until {condition}, at most {} s", within.as_secs())
             }
+            Self::Console(line) => write!(f, "run {line}"),
+            Self::EraseDisk(board) => write!(f, "erase the disk of {board}"),
+            Self::KeepCounting(program) => write!(f, "let {program} keep counting"),
+            Self::Edit(_) => write!(f, "edit the system"),
         }
     }
 }
@@ -339,9 +375,6 @@ impl ScenarioReader<'_> {
     /// Checks that what an action names exists and can do it. `at` is the byte offset for a
     /// mistake.
     pub(super) fn check_action(&mut self, at: usize, action: &StepAction) {
-        if let Some(step) = action.private_step() {
-            return self.check_private_step(at, &step);
-        }
         match action {
             StepAction::Toggle { program, sensor } => self.check_button(at, program, sensor),
             StepAction::Set { program, sensor, ok, to } => {
@@ -372,6 +405,7 @@ impl ScenarioReader<'_> {
             | StepAction::DiskFull(board)
             | StepAction::DiskSlow { board, .. }
             | StepAction::DiskOk(board)
+            | StepAction::EraseDisk(board)
             | StepAction::EndSession { board, .. } => self.check_board(at, board),
             StepAction::Cable { command, .. } => self.check_cable_command(at, command),
             StepAction::Publish { program, count } => {
@@ -386,7 +420,13 @@ impl ScenarioReader<'_> {
                 }
             }
             StepAction::Message { program, message } => self.check_message(at, program, message),
-            StepAction::Wait(_) | StepAction::WaitUntil { .. } => {}
+            StepAction::Console(ConsoleLine(line)) => {
+                if let Err(why) = Line::parse(line) {
+                    self.add_mistake(at, why, None);
+                }
+            }
+            StepAction::KeepCounting(program) => self.check_program_can(at, program, "publish"),
+            StepAction::Wait(_) | StepAction::WaitUntil { .. } | StepAction::Edit(_) => {}
         }
     }
 

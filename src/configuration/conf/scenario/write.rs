@@ -44,10 +44,7 @@ impl Step {
                 }
                 return Ok(lines.concat());
             }
-            action => match action.private_step() {
-                Some(step) => Value::try_from(step)?,
-                None => Value::try_from(action)?,
-            },
+            action => Value::try_from(action)?,
         };
         for (key, value) in action.as_table().into_iter().flatten() {
             add(key, value);

@@ -144,13 +144,13 @@ fn is_ready(snapshot: &Snapshot) -> bool {
 /// the notification of its bridge, in place of the state of that bridge.
 #[cfg(all(feature = "live", target_os = "linux"))]
 fn ask_for_notification(tasks: &mut [Task]) {
-    use twinboard_configuration::conf::scenario::{Condition, PrivateStep};
+    use twinboard_configuration::conf::scenario::{Condition, StepAction};
 
     let topic = "$SYS/broker/connection/board2/state";
-    let subscribe = PrivateStep::Console(format!("mosquitto_sub -h board2 -R -t '{topic}'"));
+    let subscribe = StepAction::Console(format!("mosquitto_sub -h board2 -R -t '{topic}'").into());
     let is_cut = |step: &Step| matches!(step.action, StepAction::Cable { .. });
     let cut = tasks[0].steps.iter().position(is_cut).expect("a cut");
-    tasks[0].steps.insert(cut, StepAction::from(subscribe).into());
+    tasks[0].steps.insert(cut, subscribe.into());
     for task in tasks {
         let expected = task.expectations.iter_mut().chain(&mut task.wrong_answers);
         let mut conditions: Vec<_> = expected.map(|expected| &mut expected.condition).collect();

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::origin::Texts;
 use twinboard_configuration::system::command::to_command;
@@ -14,8 +14,8 @@ use super::{ManualStep, RunSpec, RunSpecError, Source, open};
 impl ManualStep {
     /// The new files, if this step is an edit.
     pub(crate) fn edited_files(&self) -> Option<Texts> {
-        let PrivateStep::Edit(files) = self.action.private_step()? else { return None };
-        Some(files)
+        let StepAction::Edit(files) = &self.action else { return None };
+        Some(files.clone())
     }
 }
 

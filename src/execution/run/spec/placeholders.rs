@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use twinboard_configuration::conf::scenario::{PrivateStep, StepAction};
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
@@ -50,7 +50,7 @@ impl RunSpec {
         action: StepAction,
     ) -> Result<StepAction, RunSpecError> {
         let Some(line) = action.console_line() else { return Ok(action) };
-        Ok(PrivateStep::Console(self.secrets()?.later_console_line(&line)).into())
+        Ok(StepAction::Console(self.secrets()?.later_console_line(line).into()))
     }
 
     fn secrets(&mut self) -> Result<&mut Secrets, RunSpecError> {

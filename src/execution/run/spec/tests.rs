@@ -5,7 +5,7 @@ use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::conf::scenario::StepTarget;
 use twinboard_messaging::cable;
 
@@ -215,8 +215,7 @@ fn a_scenario_with_other_comments_has_not_changed() {
 
 #[test]
 fn a_typed_password_is_not_saved_and_not_shown() {
-    let action =
-        StepAction::from(PrivateStep::Console("mosquitto_sub -t a -u ann -P S3CRET".to_owned()));
+    let action = StepAction::Console("mosquitto_sub -t a -u ann -P S3CRET".into());
     assert_eq!(action.to_string(), "run mosquitto_sub -t a -u ann -P '***'");
     let manual_steps = vec![ManualStep { at: Duration::ZERO, after_turn: 0, action }];
     let error = RunSpec { manual_steps, ..builtin("dual-board") }.text().expect_err("a password");
@@ -230,8 +229,8 @@ fn a_password_that_an_edit_has_written_into_the_files_may_be_typed() {
         folder.set_program_key("global_display", key, value.into()).expect("set");
     }
     let line = "mosquitto_sub -t a -u ann -P known".to_owned();
-    let steps = [PrivateStep::Edit(folder.files), PrivateStep::Console(line)]
-        .map(|step| ManualStep { at: Duration::ZERO, after_turn: 0, action: step.into() });
+    let steps = [StepAction::Edit(folder.files), StepAction::Console(line.into())]
+        .map(|action| ManualStep { at: Duration::ZERO, after_turn: 0, action });
     let text = RunSpec { manual_steps: steps.into(), ..builtin("dual-board") }.text();
     assert!(text.expect("it is saved").contains("-P known"));
 }

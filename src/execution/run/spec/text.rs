@@ -42,7 +42,7 @@ use flate2::write::ZlibEncoder;
 use serde::Deserialize;
 use toml::Table;
 use twinboard_configuration::conf::scenario::write::quoted;
-use twinboard_configuration::conf::scenario::{PrivateStep, Step};
+use twinboard_configuration::conf::scenario::{Step, StepAction};
 use twinboard_configuration::conf::secrets::{NOTICE, is_placeholder};
 use twinboard_configuration::conf::{text_file, toml_error};
 use twinboard_configuration::files::folder::{CheckedScenario, Folder};
@@ -212,7 +212,7 @@ impl RunSpec {
     fn refuse_passwords(&self) -> Result<(), RunSpecError> {
         let by_hand = self.manual_steps.iter().map(|step| &step.action);
         let actions = self.steps.iter().flatten().map(|step| &step.action).chain(by_hand);
-        let lines = actions.filter_map(|action| Line::parse(&action.console_line()?).ok());
+        let lines = actions.filter_map(|action| Line::parse(action.console_line()?).ok());
         let passwords = lines.filter_map(|line| line.link.password);
         for password in
             passwords.filter(|password| !password.is_empty() && !is_placeholder(password))
@@ -294,7 +294,7 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
         let mut step =
             parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?;
         if let Some(files) = step.edited_files().map(migrate) {
-            step.action = PrivateStep::Edit(files.clone()).into();
+            step.action = StepAction::Edit(files.clone());
             checked = open(&scenario.folder_with(files)?)?;
         }
         manual_steps.push(step);
@@ -340,7 +340,7 @@ fn parse_manual_step(
         let RawEdit { at, edit } =
             table.try_into().map_err(|why| to_error(&brief(why.message())))?;
         let at = parse_seconds("at", at).map_err(|why| to_error(&why))?;
-        return Ok(ManualStep { at, after_turn: after, action: PrivateStep::Edit(edit).into() });
+        return Ok(ManualStep { at, after_turn: after, action: StepAction::Edit(edit) });
     }
     let step = parse_step(scenario, &table, &which)?;
     let Some(at) = step.at else {

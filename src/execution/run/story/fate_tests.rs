@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName};
@@ -156,8 +156,8 @@ fn a_click_waits_behind_a_lost_packet_if_its_qos_lets_it_be_sent_again() {
 #[test]
 fn a_prefix_is_named_also_if_a_witness_receives_the_message() {
     let mut lab = dual_board("sensors/card1 in 0 b1/ \"\"");
-    let witness = PrivateStep::Console("mosquitto_sub -h board2 -t '#'".to_owned());
-    lab.execute(to_command(&witness.into())).click("card1_monitor", 2);
+    let witness = StepAction::Console("mosquitto_sub -h board2 -t '#'".into());
+    lab.execute(to_command(&witness)).click("card1_monitor", 2);
     assert_eq!(
         fate(&lab.snapshot(), &sensor_2()).caption.why,
         "The prefix of a bridge's rule changed sensors/card1 to b1/sensors/card1, and Card 2 monitor \

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinboard_configuration::conf::Engine;
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::system::command::to_command;
 use twinboard_configuration::system::{Command, NodeName};
 use twinboard_messaging::cable::CableState;
@@ -119,8 +119,8 @@ fn play(target: &mut impl ScriptTarget<Error = Infallible>, mut files: Files, ac
     }
     let mut retained = BTreeMap::new();
     for (number, board) in [(1, "board1"), (2, "board2")] {
-        let line = PrivateStep::Console(format!("mosquitto_sub -h {board} -t '#'"));
-        execute(&mut player, to_command(&line.into()));
+        let line = StepAction::Console(format!("mosquitto_sub -h {board} -t '#'").into());
+        execute(&mut player, to_command(&line));
         let client = NodeName::new(&format!("mosquitto_sub {number}"));
         let (_, client) = player.snapshot.program(&client).expect("a client");
         for message in &client.state.shown.messages {

@@ -129,8 +129,8 @@ impl Controller {
 
     /// Carries out the requests in order, each to its end.
     #[doc(hidden)]
-    pub fn handle(&mut self, requests: impl Iterator<Item = Request>) -> ControlFlow<()> {
-        self.submit(requests);
+    pub fn handle(&mut self, requests: impl IntoIterator<Item: Into<Request>>) -> ControlFlow<()> {
+        self.submit(requests.into_iter().map(Into::into));
         self.work_while(|| true)
     }
 
@@ -183,7 +183,6 @@ impl Controller {
                 None => return ControlFlow::Continue(()),
                 Some(Request::Command(Command::Quit)) => return ControlFlow::Break(()),
                 Some(Request::Command(command)) => self.carry_out(command),
-                Some(Request::Step(step)) => self.take_step(step.into()),
                 Some(Request::Live(_)) => Err(LiveRequest::NEEDS_REAL_TIME.to_owned()),
             };
             self.error = result.err();
@@ -454,7 +453,7 @@ pub(super) mod tests {
         controls: impl IntoIterator<Item = RunControl>,
     ) -> RunStatus {
         assert_eq!(
-            controller.execute(controls.into_iter().map(Command::RunControl)),
+            controller.handle(controls.into_iter().map(Command::RunControl)),
             ControlFlow::Continue(())
         );
         run_status(controller)
@@ -550,10 +549,10 @@ pub(super) mod tests {
             &mut controller,
             [RunControl::Jump(ms(5_000)), RunControl::Pause, RunControl::Jump(ms(3_000))],
         );
-        assert!(controller.execute([toggle(1)].into_iter()).is_continue());
+        assert!(controller.handle([toggle(1)]).is_continue());
         let now = run_status(&mut controller);
         assert_eq!((now.at, now.known_until, now.is_behind()), (ms(3_000), ms(3_000), false));
-        assert!(controller.execute([Command::Judge].into_iter()).is_continue());
+        assert!(controller.handle([Command::Judge]).is_continue());
         assert!(
             controller
                 .snapshot()
@@ -562,20 +561,20 @@ pub(super) mod tests {
         );
         run_controls(&mut controller, [RunControl::Play]);
         assert_eq!(controller.snapshot().last_error, None);
-        assert!(controller.execute([Command::Quit].into_iter()).is_break());
+        assert!(controller.handle([Command::Quit]).is_break());
     }
 
     #[test]
     fn a_changed_system_goes_on_with_what_the_user_did() {
         let mut controller = Controller::new(timeline());
         controller.timeline.jump_to_time(ms(3_000));
-        assert!(controller.execute([toggle(1)].into_iter()).is_continue());
+        assert!(controller.handle([toggle(1)]).is_continue());
         controller.timeline.jump_to_time(ms(5_000));
         let mut files = Folder::builtin("dual-board").expect("a built-in scenario");
         files.add_board(Template::Sensors, "Garden").expect("a new board");
         let system = System::new("dual-board", files.open(HOST).expect("no mistake"));
         let change = Command::ChangeSystem(Arc::new(system.expect("it fits")), Arc::new(files));
-        assert!(controller.execute([change].into_iter()).is_continue());
+        assert!(controller.handle([change]).is_continue());
         let snapshot = controller.snapshot();
         assert_eq!((snapshot.last_error.clone(), snapshot.now), (None, ms(5_000)));
         assert_eq!(snapshot.hosts.len(), 3);
@@ -605,7 +604,7 @@ pub(super) mod tests {
             files.set_switch(node, switch).expect("switched");
             let system = RunSpec::new(files.clone(), 0).to_system().expect("a system");
             let change = Command::ChangeSystem(Arc::new(system), Arc::new(files.clone()));
-            assert!(controller.execute([change, toggle(7)].into_iter()).is_continue());
+            assert!(controller.handle([change, toggle(7)]).is_continue());
         }
         controller.timeline.jump_to_time(ms(9_000));
         (controller, files)
@@ -639,7 +638,7 @@ pub(super) mod tests {
             let mut controller = Controller::new(timeline);
             let mut execute_at = |at, command| {
                 controller.timeline.jump_to_time(ms(at));
-                assert!(controller.execute([command].into_iter()).is_continue());
+                assert!(controller.handle([command]).is_continue());
                 assert_eq!(controller.error, None);
             };
             files.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("set");
@@ -669,7 +668,7 @@ pub(super) mod tests {
             let (mut controller, files) = edited_run();
             controller.timeline.jump_to_time(ms(2_000));
             assert_eq!(sensors(&controller), 3);
-            assert!(controller.execute([command].into_iter()).is_continue());
+            assert!(controller.handle([command]).is_continue());
             assert_eq!(sensors(&controller), 4);
             assert_eq!(controller.timeline.spec().last_folder().expect("files").files, files.files);
         }
@@ -682,7 +681,7 @@ pub(super) mod tests {
         let mut controller = Controller::new(timeline());
         controller.page = "http://localhost:8000/".to_owned();
         controller.timeline.jump_to_time(ms(3_000));
-        assert!(controller.execute([toggle(1)].into_iter()).is_continue());
+        assert!(controller.handle([toggle(1)]).is_continue());
         let shared = run_controls(&mut controller, [RunControl::Save(path.clone())])
             .shared
             .expect("a written run");
@@ -706,7 +705,7 @@ pub(super) mod tests {
             run_controls(&mut controller, [RunControl::Save(path)]).shared.expect("a written run");
         let why = again.saved.clone().expect("an answer").expect_err("the file exists");
         assert!(why.contains("already exists"), "{why}");
-        assert!(controller.execute([toggle(2)].into_iter()).is_continue());
+        assert!(controller.handle([toggle(2)]).is_continue());
         assert_eq!(run_status(&mut controller).shared, None, "the command has changed the run");
     }
 }

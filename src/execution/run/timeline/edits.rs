@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
-use twinboard_configuration::conf::scenario::PrivateStep;
+use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, Node, Role, System};
 
@@ -38,8 +38,8 @@ impl Timeline {
 
     /// The system and the files must be without secrets.
     pub(super) fn edit(&mut self, system: Arc<System>, files: Arc<Folder>) {
-        let step = PrivateStep::Edit(files.files.clone());
-        self.add_step(step.into(), Command::ChangeSystem(system, files));
+        let step = StepAction::Edit(files.files.clone());
+        self.add_step(step, Command::ChangeSystem(system, files));
     }
 
     /// The system after all edits, also those that are still to come.

@@ -269,7 +269,7 @@ fn each_step_ends_at_an_entry_and_goes_back_by_one() {
 fn failures_are_tried_without_a_change_of_the_run() {
     let mut controller = Controller::new(timeline(run_spec("counting", 1).with_steps(Vec::new())));
     let run = |controller: &mut Controller, command| {
-        assert!(controller.execute([command].into_iter()).is_continue());
+        assert!(controller.handle([command]).is_continue());
     };
     run(&mut controller, Command::RunControl(RunControl::Jump(secs(5))));
     let cable = CableName::new("bridge_to_broker2");

@@ -104,7 +104,10 @@ mod tests {
             snapshot.run_status.clone().expect("a simulated run")
         };
         while next().at == Duration::ZERO {}
-        worker.commands.send(Command::RunControl(RunControl::Pause)).expect("the thread runs");
+        worker
+            .requests
+            .send(Command::RunControl(RunControl::Pause).into())
+            .expect("the thread runs");
         while next().playing {}
         notified.recv().expect("`changed` was called");
         assert!(worker.snapshots.try_recv().is_err(), "nothing is new while it is paused");

@@ -3,7 +3,6 @@
 
 use std::fmt;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_messaging::cable::fault::CutBefore;
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
@@ -57,7 +56,7 @@ impl Step {
             Self::AskToStop => TrialRequest::AskToStop(program).into(),
             Self::StartBroker => Command::Node { node: broker, action: Action::Start }.into(),
             Self::StopBroker => Command::Node { node: broker, action: Action::Stop }.into(),
-            Self::EraseDisk => PrivateStep::EraseDisk(board.to_string()).into(),
+            Self::EraseDisk => Command::EraseDisk { board }.into(),
             Self::WatchClosedPorts => TrialRequest::WatchClosedPorts { broker, program }.into(),
             Self::EndSession(client) => Command::EndSession { board, client }.into(),
             Self::Reset => on_cable(CableCommand::Reset),

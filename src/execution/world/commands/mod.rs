@@ -15,7 +15,6 @@ pub(super) mod membership;
 use std::path::Path;
 use std::sync::Arc;
 
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::conf::{Engine, compatibility};
 use twinboard_configuration::system::{
     Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName,
@@ -39,13 +38,6 @@ pub(super) async fn execute<W: WorldBackend>(world: &mut W, request: Request) {
     world.recorded().reopen_verdict();
     let result = match request.clone() {
         Request::Command(command) => carry_out(world, command).await,
-        Request::Step(PrivateStep::Console(line)) => console::run(world, &line).await,
-        Request::Step(PrivateStep::EraseDisk(board)) => erase_disk(world, &HostName::new(&board)),
-        Request::Step(PrivateStep::KeepCounting(program)) => {
-            send_input(world, &NodeName::new(&program), Input::KEEP_COUNTING)
-        }
-        // A simulated run sends it as `Command::ChangeSystem`.
-        Request::Step(PrivateStep::Edit(_)) => Err("only a simulated run has this step".to_owned()),
         Request::Live(request) => world.handle_live(request).await,
     };
     announce_members(world).await;
@@ -87,6 +79,9 @@ async fn carry_out<W: WorldBackend>(world: &mut W, command: Command) -> Result<(
             send_input(world, &program, Input::Set(sensor, value))
         }
         Command::Publish { program, count } => publish_more(world, &program, count),
+        Command::KeepCounting { program } => send_input(world, &program, Input::KeepCounting),
+        Command::Console(line) => console::run(world, &line.0).await,
+        Command::EraseDisk { board } => erase_disk(world, &board),
         Command::Message { program, message } => publish_as(world, &program, message),
         Command::Node { node, action } => act_on_node(world, &node, action).await,
         Command::Bridge { bridge, action } => act_on_bridge(world, &bridge, action),

@@ -47,7 +47,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender, bounded};
+use crossbeam_channel::{Receiver, bounded};
 use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 use tokio::sync::mpsc;
@@ -104,8 +104,6 @@ const MAX_REPORT_BATCH: usize = 5_000;
 pub struct Options {
     /// Where its state is stored.
     pub data: Data,
-    /// Whether brokers use free ports instead of those in the conf files.
-    pub auto_ports: bool,
     /// The local offset from UTC. A program can read it only before it has threads.
     pub offset: UtcOffset,
     /// The executable of this program. It also runs rumqttd.
@@ -114,12 +112,7 @@ pub struct Options {
     pub changed: Box<dyn Fn() + Send>,
     /// Called with every entry of the trace.
     pub entries: Option<EntryHandler>,
-}
-
-/// The options that only Twinboard's own commands can set.
-#[doc(hidden)]
-pub struct LabOptions {
-    /// Which ports the brokers get. [`Options::auto_ports`] overrides it.
+    /// Which ports the brokers get.
     pub ports: PortChoice,
     /// Where the user's own programs run; by default, in the working folder.
     pub folder: Option<PathBuf>,
@@ -140,9 +133,15 @@ pub struct LabOptions {
     pub unread_sensors: Option<Arc<Mutex<UnreadSensors>>>,
 }
 
-impl Default for LabOptions {
-    fn default() -> Self {
+impl Options {
+    /// The ports of the config files, no listeners, and no consent to commands.
+    pub fn new(data: Data, program_path: PathBuf, offset: UtcOffset) -> Self {
         Self {
+            data,
+            offset,
+            program_path,
+            changed: Box::new(|| {}),
+            entries: None,
             ports: PortChoice::Conf,
             folder: None,
             allows_commands: false,
@@ -165,24 +164,14 @@ impl Default for LabOptions {
 /// # Errors
 /// If the operating system gives no thread or no port on loopback.
 pub fn start(system: System, options: Options) -> std::io::Result<RunningWorld> {
-    start_with(LabOptions::default(), system, options)
-}
-
-/// As [`start`], with the options that are not released.
-#[doc(hidden)]
-pub fn start_with(
-    lab: LabOptions,
-    system: System,
-    options: Options,
-) -> std::io::Result<RunningWorld> {
     let (requests, receiver) = bounded(MAX_WAITING_REQUESTS);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .thread_name("world worker")
         .enable_all()
         .build()?;
-    let allows_commands = lab.allows_commands;
-    let (mut world, snapshots) = World::new(lab, options, requests.clone());
+    let allows_commands = options.allows_commands;
+    let (mut world, snapshots) = World::new(options);
     if allows_commands {
         let launches = system.code().map(|(_, code)| Launch { folder: world.folder.clone(), code });
         world.allowed = launches.collect();
@@ -260,7 +249,7 @@ struct WorldContext<'a> {
 struct World {
     system: Arc<System>,
     data: Data,
-    /// See [`LabOptions::lock`].
+    /// See [`Options::lock`].
     lock: Option<FolderLock>,
     start_notes: Arc<[StartNote]>,
     unassigned: Arc<[Unassigned]>,
@@ -299,8 +288,6 @@ struct World {
     own_addresses: Vec<IpAddr>,
     /// The answer to the last HTTP request of the user, for each board.
     http_answers: BTreeMap<HostName, Arc<Mutex<Option<HttpAnswer>>>>,
-    /// For the snapshots.
-    requests: Sender<Request>,
     report_sender: ReportSender,
     reports: mpsc::Receiver<WorldReport>,
     /// The trace of all that has happened, and the verdict on whether MQTT's promises were kept.
@@ -323,13 +310,8 @@ struct World {
 
 impl World {
     /// A world without a system, and its snapshots.
-    fn new(
-        lab: LabOptions,
-        options: Options,
-        requests: Sender<Request>,
-    ) -> (Self, Receiver<Arc<Snapshot>>) {
-        let Options { data, auto_ports, offset, program_path, changed, entries } = options;
-        let (snapshot_sender, snapshots) = SnapshotSender::new(changed);
+    fn new(options: Options) -> (Self, Receiver<Arc<Snapshot>>) {
+        let (snapshot_sender, snapshots) = SnapshotSender::new(options.changed);
         let (report_sender, reports) = ReportSender::new();
         let clock = Clock::start();
         let observers = ObserverFactory {
@@ -340,47 +322,46 @@ impl World {
             switchboards: Arc::default(),
         };
         let mut record = WorldRecord::default();
-        record.memory = lab.memory;
+        record.memory = options.memory;
         let world = Self {
             system: Arc::default(),
             clock,
             clock_jumps: JumpDetector::new(clock),
-            epoch: OffsetDateTime::UNIX_EPOCH.to_offset(offset),
+            epoch: OffsetDateTime::UNIX_EPOCH.to_offset(options.offset),
             hosts: Vec::new(),
             nats_nodes: BTreeMap::new(),
             left_sessions: BTreeSet::new(),
             namesakes: BTreeMap::new(),
             ran_built_in: BTreeSet::new(),
             observers,
-            ports: if auto_ports { PortChoice::Free } else { lab.ports },
+            ports: options.ports,
             commands: BTreeMap::new(),
             successors: BTreeMap::new(),
-            folder: lab.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
-            has_one_client: lab.has_one_client,
-            unread_sensors: lab.unread_sensors,
+            folder: options.folder.or_else(|| std::env::current_dir().ok()).unwrap_or_default(),
+            has_one_client: options.has_one_client,
+            unread_sensors: options.unread_sensors,
             allowed: BTreeSet::new(),
             awaiting_consent: BTreeMap::new(),
             open_boards: BTreeSet::new(),
-            network: lab.network,
-            own_addresses: (lab.network)(),
+            network: options.network,
+            own_addresses: (options.network)(),
             http_answers: BTreeMap::new(),
-            requests,
             report_sender,
             reports,
             record,
             judge_again: Duration::ZERO,
             waits_for_step: false,
             breaches: Vec::new(),
-            program_path,
-            rumqttd: lab.rumqttd,
-            archived_states: data.archived_states(),
-            last_states: LastStatesFile::open(&data, clock.now()),
-            data,
-            lock: lab.lock,
-            start_notes: lab.start_notes.into(),
-            unassigned: lab.unassigned.into(),
+            program_path: options.program_path,
+            rumqttd: options.rumqttd,
+            archived_states: options.data.archived_states(),
+            last_states: LastStatesFile::open(&options.data, clock.now()),
+            data: options.data,
+            lock: options.lock,
+            start_notes: options.start_notes.into(),
+            unassigned: options.unassigned.into(),
             snapshot_sender,
-            entries,
+            entries: options.entries,
         };
         (world, snapshots)
     }

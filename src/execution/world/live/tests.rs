@@ -33,16 +33,9 @@ fn start_at(port: u16, ports: PortChoice, data: &Path) -> (RunningWorld, TcpList
 /// Starts the scenario whose files are in `folder`. Its brokers keep their state under `data`.
 fn start(folder: &Folder, ports: PortChoice, data: &Path) -> RunningWorld {
     let system = System::build("dual-board", folder.open("host").expect("a scenario"));
-    let options = Options {
-        data: Data::new(Some(data), "dual-board").expect("a root is given"),
-        auto_ports: ports == PortChoice::Free,
-        offset: UtcOffset::UTC,
-        program_path: PathBuf::new(),
-        changed: Box::new(|| {}),
-        entries: None,
-    };
-    let lab = LabOptions { ports, ..LabOptions::default() };
-    start_with(lab, system.expect("a system"), options).expect("threads")
+    let data = Data::new(Some(data), "dual-board").expect("a root is given");
+    let options = Options { ports, ..Options::new(data, PathBuf::new(), UtcOffset::UTC) };
+    super::start(system.expect("a system"), options).expect("threads")
 }
 
 /// Takes a free port, which is in use until the listener is dropped.
@@ -78,7 +71,7 @@ fn states_and_sessions_are_found_again_at_other_ports() {
     assert!(note.starts_with(&format!("Board 1 listens on port {free}, because ")), "{note}");
     assert!(note.ends_with(&format!(" port {port}.")), "{note}");
     let program = NodeName::new("card1_monitor");
-    world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
+    world.requests.send(Command::Toggle { program, sensor: 2.into() }.into()).expect("it runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     world.end();
 
@@ -99,7 +92,7 @@ fn lost_at_the_second_start(folder: &Folder) -> Vec<(String, String, LossReason)
     let world = start(folder, PortChoice::Free, data.path());
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
     let program = NodeName::new("card1_monitor");
-    world.commands.send(Command::Toggle { program, sensor: 2.into() }).expect("it runs");
+    world.requests.send(Command::Toggle { program, sensor: 2.into() }.into()).expect("it runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, false));
     world.end();
 
@@ -143,7 +136,7 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
     let data = tempfile::tempdir().expect("a folder");
     let (_taken, port) = occupy();
     let (world, _second) = start_at(port, PortChoice::ConfOrFree, data.path());
-    let send = |command| world.commands.send(command).expect("the world runs");
+    let send = |command: Command| world.requests.send(command.into()).expect("the world runs");
     wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
     // The bridge's cable holds back packets, but only those to board 2. What board 2 has sent
     // before its end would rightly stay in the cable.
@@ -164,17 +157,14 @@ fn a_bridge_that_ends_leaves_no_held_packet() {
 fn start_files(files: &[(&str, &str)], folder: &Path) -> RunningWorld {
     let files = files.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned()));
     let opened = Folder::of("test", files.collect()).open("host").expect("a scenario");
+    let data = Data::new(Some(folder), "test").expect("a root is given");
     let options = Options {
-        data: Data::new(Some(folder), "test").expect("a root is given"),
-        auto_ports: true,
-        offset: UtcOffset::UTC,
-        program_path: PathBuf::from("/bin/sh"),
-        changed: Box::new(|| {}),
-        entries: None,
+        ports: PortChoice::Free,
+        folder: Some(folder.into()),
+        allows_commands: true,
+        ..Options::new(data, PathBuf::from("/bin/sh"), UtcOffset::UTC)
     };
-    let lab =
-        LabOptions { folder: Some(folder.into()), allows_commands: true, ..LabOptions::default() };
-    start_with(lab, System::build("test", opened).expect("a system"), options).expect("threads")
+    super::start(System::build("test", opened).expect("a system"), options).expect("threads")
 }
 
 #[cfg(unix)]

@@ -165,7 +165,6 @@ impl World {
                 .map(|(board, answer)| (board.clone(), answer.lock().clone()))
                 .collect(),
             held_lines: held_lines.collect(),
-            requests: self.requests.clone(),
             programs: programs.collect(),
             earlier_states: std::sync::Arc::clone(&self.last_states.earlier),
             start_notes: self.start_notes.clone(),

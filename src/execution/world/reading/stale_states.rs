@@ -142,8 +142,10 @@ mod tests {
         let snapshot = lab.snapshot();
         let (_, program) =
             snapshot.programs().find(|(_, view)| view.name.as_str() == program).expect("a program");
-        let old =
-            program.state.sensors().filter(|sensor| snapshot.old_since(program, sensor).is_some());
+        let old = program
+            .state
+            .sensors()
+            .filter(|sensor| snapshot.crossings().old_since(program, sensor).is_some());
         old.map(|sensor| sensor.name.as_str()).collect::<Vec<_>>().join(" ")
     }
 

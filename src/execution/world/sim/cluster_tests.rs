@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use twinboard_configuration::conf::scenario::{BreachKind, PrivateStep};
-use twinboard_configuration::system::command::to_command;
+use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::{Action, CableName, Command, NodeName};
 use twinboard_messaging::cable::{CableCommand, Fault, fault};
 use twinboard_messaging::random::Random;
@@ -35,7 +34,7 @@ impl Cluster {
     /// No time passes.
     fn console(&mut self, line: String) {
         self.commands += 1;
-        self.lab.0.execute(to_command(&PrivateStep::Console(line).into()));
+        self.lab.0.execute(Command::Console(line.into()));
     }
 
     fn start_keeper(&mut self, node: u64) {

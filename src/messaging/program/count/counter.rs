@@ -54,13 +54,6 @@ const UNACKNOWLEDGED_WARNING: u64 = 20;
 /// are also published in portions of this size.
 pub const MAX_UNACKNOWLEDGED: usize = 1_000;
 
-impl Input {
-    /// Removes the limit of a counter. A new variant of the public `Input` would break its users,
-    /// so this takes a value that is otherwise unused: no script asks for 0 numbers.
-    #[doc(hidden)]
-    pub const KEEP_COUNTING: Self = Self::PublishNumbers(0);
-}
-
 impl ProgramState {
     /// Corrects the counts of a counter that sends HTTP requests. Its broker publishes for it, so a
     /// number is published only when its request has succeeded.
@@ -350,8 +343,7 @@ impl Program for Counter {
             }
             Input::Disconnected { reason } => self.state.connection.set_offline(now, reason),
             Input::Acknowledged(token) => self.acknowledge(token),
-            // This is `Input::KEEP_COUNTING`.
-            Input::PublishNumbers(0) => {
+            Input::KeepCounting => {
                 self.limit = None;
                 // Withdraws the event `LimitReached`.
                 self.state.shown.told.1 = None;

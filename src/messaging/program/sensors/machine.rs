@@ -718,6 +718,7 @@ impl Program for Sensors {
                 }
             }
             Input::PublishNumbers(_) => self.publish_soon(|_| true),
+            Input::KeepCounting => {}
         }
         let publications = self.publications(now);
         if is_asked_to_publish {

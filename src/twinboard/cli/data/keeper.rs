@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use parking_lot::Mutex;
 use time::{OffsetDateTime, UtcOffset};
 use twinboard_configuration::conf::paths::name;
-use twinboard_configuration::conf::{Engine, EngineOverride, builtin};
+use twinboard_configuration::conf::{EngineOverride, builtin};
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::{Folder, draft_time};
 use twinboard_configuration::files::save::draft::Draft;
@@ -33,7 +33,6 @@ pub(in crate::cli) struct Keeper {
     /// The options `--engine` of this start.
     pub engines: Vec<EngineOverride>,
     last_work: Option<LastWork>,
-    chosen_engine: Mutex<Option<Engine>>,
     present: Mutex<Data>,
     mode: Mode,
     offset: UtcOffset,
@@ -47,7 +46,6 @@ impl Keeper {
             found_draft: None,
             engines: Vec::new(),
             last_work: None,
-            chosen_engine: Mutex::new(None),
             present: Mutex::new(data),
             mode,
             offset,
@@ -72,7 +70,7 @@ impl Keeper {
     /// The engines with which a choice is opened. The last work gets its own again, and other unsaved
     /// work keeps the one that all boards have now.
     pub(in crate::cli) fn engines_for(&self, next: &Choice) -> Vec<EngineOverride> {
-        if let Some(engine) = self.chosen_engine.lock().clone() {
+        if let Some(engine) = next.engine.clone() {
             return vec![EngineOverride { board: None, engine }];
         }
         if let Some(work) = self.last_work.as_ref().filter(|work| work.scenario == next.scenario) {
@@ -162,10 +160,6 @@ impl DataKeeper for Keeper {
 
     fn added_boards(&self) -> BTreeSet<String> {
         self.present.lock().added_boards()
-    }
-
-    fn choose_engine(&self, engine: Option<Engine>) {
-        *self.chosen_engine.lock() = engine;
     }
 
     fn options(&self) -> Vec<String> {

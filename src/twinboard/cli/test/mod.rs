@@ -29,7 +29,7 @@ use twinboard_execution::run::trials::{
     Next, PROGRAM, Plan, Subject, TestRuling, Tester, Trial, Who,
 };
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::live::{self, Options};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 use twinboard_messaging::net::{self, BindError};
 
@@ -129,15 +129,15 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         TempFolder::new_in(&std::env::temp_dir()).context("the broker needs a temporary folder")?;
     let data = Data::new(Some(folder.path()), &system.name).map_err(|error| anyhow!(error))?;
     let trace_sink = test.report_args.trace_sink(&system, Some(offset))?;
-    let changed = Box::new(|| {});
-    let entries = trace_sink.listener();
-    let program_path = open::program_path()?;
-    let options = Options { data, auto_ports: false, offset, program_path, changed, entries };
+    let options = Options {
+        entries: trace_sink.listener(),
+        allows_commands: true,
+        has_one_client: true,
+        ..Options::new(data, open::program_path()?, offset)
+    };
     let (stop, stopped) = bounded(1);
     signals::on_stop(move || drop(stop))?;
-    let lab = LabOptions { allows_commands: true, has_one_client: true, ..LabOptions::default() };
-    let live =
-        live::start_with(lab, system.clone(), options).context("the broker cannot be started")?;
+    let live = live::start(system.clone(), options).context("the broker cannot be started")?;
     if let Some(address) = test.listen {
         errln!("Connect your device to {address}. Any login is accepted.");
     }

@@ -18,7 +18,7 @@ use twinboard_execution::trace::{Entry, names};
 use twinboard_execution::world::Memory;
 use twinboard_execution::world::RunningWorld;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::live::{self, Options};
 
 use super::sensor_pipe::SensorPipe;
 use super::status_log::{StatusLog, TrustBySensor};
@@ -63,15 +63,14 @@ fn with_window(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Re
     let options = gui::Options {
         title: names::fill_in(&window.title, &system.hosts[index.host].title, name.as_str()),
         settings_file: Some(data.settings_file()),
+        only: Some((name.clone(), window)),
         ..gui::Options::default()
     };
     let (changed, ready) = repaint_callbacks();
     let reads_input = !io::stdin().is_terminal();
     let start = Start { args, system, data, offset, changed, reads_input, has_window: true };
     start.run(|live, _| {
-        let only = Some((name.clone(), window));
-        let private = gui::PrivateOptions { only, ..gui::PrivateOptions::default() };
-        gui::open_with(options, private, live.snapshots.clone(), live.requests.clone(), ready)
+        gui::open(options, live.snapshots.clone(), live.requests.clone(), ready)
             .map_err(|error| display_error(&error))?;
         Ok(())
     })
@@ -168,21 +167,15 @@ impl Start<'_> {
                 to_trace(entry);
             }
         };
-        let program_path = open::program_path()?;
         let options = Options {
-            data,
-            auto_ports: false,
-            offset,
-            program_path,
             changed,
             entries: Some(Box::new(on_entry)),
+            memory: if has_window { Memory::History } else { Memory::Present },
+            unread_sensors: Some(Arc::clone(&pipe.unread)),
+            ..Options::new(data, open::program_path()?, offset)
         };
         let trust = Arc::clone(&pipe.trust);
-        let memory = if has_window { Memory::History } else { Memory::Present };
-        let unread_sensors = Some(Arc::clone(&pipe.unread));
-        let lab = LabOptions { memory, unread_sensors, ..LabOptions::default() };
-        let live =
-            live::start_with(lab, system, options).context("the program cannot be started")?;
+        let live = live::start(system, options).context("the program cannot be started")?;
         signals::on_stop(quit(&live.requests))?;
         let ended =
             pipe.start(live.requests.clone(), reads_input).and_then(|()| wait(&live, trust));

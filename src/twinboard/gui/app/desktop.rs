@@ -20,7 +20,7 @@ use super::App;
 use super::feed::Feed;
 use super::platform::{self, Platform};
 use super::screen::{DisplayError, display_available};
-use crate::gui::dialogs::chooser::{Next, PlanPart};
+use crate::gui::dialogs::chooser::PlanPart;
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
 use crate::gui::{Choice, Scenarios, Source, THEME, icon};
@@ -34,7 +34,7 @@ const FRAME_WAITS: u64 = 10;
 const FRAME_WAIT: Duration = Duration::from_millis(35);
 
 /// How the windows open.
-#[derive(Debug, Clone, Default)]
+#[derive(Default)]
 pub struct Options {
     /// The scenario's name, for the Lab's title bar: "Twinboard - NAME".
     pub title: String,
@@ -48,16 +48,11 @@ pub struct Options {
     pub scenarios: Option<Scenarios>,
     /// The lesson about the scenario, which is shown beside the map.
     pub lesson: Option<Lesson>,
-}
-
-/// The options that only Twinboard's own commands can set.
-#[derive(Default)]
-pub(crate) struct PrivateOptions {
     /// The program whose window takes the place of the Lab. No other window opens then.
     pub only: Option<(NodeName, Window)>,
-    pub data_keeper: Option<Arc<dyn DataKeeper>>,
+    pub(crate) data_keeper: Option<Arc<dyn DataKeeper>>,
     /// The part of the plan for a class with whose hints the Lab begins.
-    pub part_of_plan: Option<PlanPart>,
+    pub(crate) part_of_plan: Option<PlanPart>,
 }
 
 /// Wakes the windows after a snapshot was sent. It is cheap, and any thread may have a clone.
@@ -73,41 +68,27 @@ impl Waker {
         self.feed.receive(&self.ctx);
         self.ctx.request_repaint_after_for(self.feed.delay_of_lab(), ViewportId::ROOT);
     }
-
-    /// The channel of the live world that the windows show.
-    pub(crate) fn live_world(&self) -> Option<Sender<Request>> {
-        Some(self.feed.newest()?.lab.live.as_ref()?.requests.clone())
-    }
 }
 
 /// Opens the Lab and the windows of the programs, and blocks until they close. Returns the scenario
 /// that the user wants to open next, or `None` if the user quits.
+///
+/// Only the main thread may call it. `on_ready` gets the waker before the first frame. Closing the Lab
+/// sends `Quit`, and the windows close if the world drops its end of `snapshots`.
 pub(crate) fn open(
     options: Options,
     snapshots: Receiver<Arc<Snapshot>>,
     requests: Sender<Request>,
     on_ready: impl FnOnce(Waker) + 'static,
 ) -> Result<Option<Choice>, DisplayError> {
-    let next = open_with(options, PrivateOptions::default(), snapshots, requests, on_ready)?;
-    Ok(next.map(|next| next.choice))
-}
-
-/// As [`open`], with the options that are private to this crate.
-pub(crate) fn open_with(
-    options: Options,
-    private: PrivateOptions,
-    snapshots: Receiver<Arc<Snapshot>>,
-    requests: Sender<Request>,
-    on_ready: impl FnOnce(Waker) + 'static,
-) -> Result<Option<Next>, DisplayError> {
     display_available()?;
     let title = options.title.clone();
     let one_window = options.one_window;
-    let chosen: Arc<OnceLock<Next>> = Arc::default();
+    let chosen: Arc<OnceLock<Choice>> = Arc::default();
     let next = Arc::clone(&chosen);
     let platform = &Platform::find();
     let points = |(width, height): (u16, u16)| [f32::from(width), f32::from(height)];
-    let (title, size, min_size) = match &private.only {
+    let (title, size, min_size) = match &options.only {
         Some((_, window)) => (title, points(window.size), points(window.least)),
         // The Lab gets its size with the first snapshot. A desktop would maximize a window that opens too large.
         None => (format!("Twinboard - {title}"), [480.0, 300.0], [320.0, 200.0]),
@@ -125,7 +106,7 @@ pub(crate) fn open_with(
         dithering: false,
         ..eframe::NativeOptions::default()
     };
-    if private.only.is_none() {
+    if options.only.is_none() {
         platform.size_lab(&mut native_options.viewport);
     }
     let has_opened = &Cell::new(false);
@@ -140,7 +121,7 @@ pub(crate) fn open_with(
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
         let title = options.title.clone();
-        app.take_options(options, private, next);
+        app.take_options(options, next);
         Ok(Box::new(DesktopApp { app, platform, title, window_title: String::new() }))
     });
     platform.run(native_options, create).map_err(|error| DisplayError::from_eframe(&error))?;
@@ -153,17 +134,12 @@ pub(crate) fn open_with(
 
 impl App {
     /// Takes the files, the lesson and the scenarios. `next` gets the scenario that the user opens.
-    pub(super) fn take_options(
-        &mut self,
-        options: Options,
-        PrivateOptions { only, data_keeper, part_of_plan }: PrivateOptions,
-        next: Arc<OnceLock<Next>>,
-    ) {
-        self.only_program = only.map(|(name, _)| name);
-        self.lab.begin_plan(part_of_plan);
+    pub(super) fn take_options(&mut self, options: Options, next: Arc<OnceLock<Choice>>) {
+        self.only_program = options.only.map(|(name, _)| name);
+        self.lab.begin_plan(options.part_of_plan);
         if let Some(source) = options.source {
             self.edit_rules(source);
-            self.lab.editor.set_data_keeper(data_keeper);
+            self.lab.editor.set_data_keeper(options.data_keeper);
         }
         if let Some(lesson) = options.lesson {
             self.teach(lesson);

@@ -51,7 +51,7 @@ use super::boards::keys;
 use super::boards::open_windows::Windows;
 use super::boards::program_window::ProgramWindow;
 use super::context::outbox::{AppRequest, Outbox};
-use super::dialogs::chooser::{Next, Scenarios};
+use super::dialogs::chooser::{Choice, Scenarios};
 use super::editor::Source;
 use super::lab::{FrameContext, Lab, LabRequest};
 use super::style::theme;
@@ -91,7 +91,7 @@ pub(crate) struct App {
     /// The theme of the last frame.
     theme: Option<egui::Theme>,
     /// Gets the scenario that the user wants to open next.
-    next: Arc<OnceLock<Next>>,
+    next: Arc<OnceLock<Choice>>,
 }
 
 impl App {
@@ -127,7 +127,7 @@ impl App {
     }
 
     /// Lets the user open one of these scenarios. `next` gets the choice, and all windows close.
-    pub(crate) fn offer(&mut self, scenarios: Scenarios, next: Arc<OnceLock<Next>>) {
+    pub(crate) fn offer(&mut self, scenarios: Scenarios, next: Arc<OnceLock<Choice>>) {
         self.lab.offer(scenarios);
         self.next = next;
     }

@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 
 use egui::{CentralPanel, ScrollArea, Ui, ViewportBuilder, ViewportCommand};
-use twinboard_configuration::files::discover::{Choices, KnownAddress, UnclearAddress};
+use twinboard_configuration::files::discover::Choices;
 
 use super::screen::{DisplayError, display_available};
 use crate::gui::dialogs::unclear_files::Question;
@@ -24,16 +24,6 @@ pub fn show_error(text: &str) -> Result<(), DisplayError> {
         ScrollArea::vertical().max_height(320.0).show(ui, |ui| ui.label(&text));
         Button::primary("Close").clicked(ui)
     })
-}
-
-/// Asks which brokers have these addresses. Returns nothing if the user closes the window.
-///
-/// # Errors
-/// If there is no display, or this process had windows before.
-pub fn ask_for_brokers(
-    unclear: &[UnclearAddress],
-) -> Result<Option<Vec<KnownAddress>>, DisplayError> {
-    Ok(show_question(Question::new(unclear))?.map(|answers| answers.addresses))
 }
 
 /// Asks everything that the files of a folder leave unclear. Returns `None` if there is nothing to ask, and

@@ -25,7 +25,7 @@ use crate::gui::boards::program_window::ProgramWindow;
 use crate::gui::context::outbox::AppRequest;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::job::Runner;
-use crate::gui::{Next, Options, PrivateOptions, Scenarios, Source, fixtures};
+use crate::gui::{Choice, Options, Scenarios, Source, fixtures};
 
 pub(crate) const PHONE: Vec2 = vec2(390.0, 844.0);
 pub(crate) const LAPTOP: Vec2 = vec2(1366.0, 768.0);
@@ -101,13 +101,9 @@ impl TestApp {
     }
 
     /// The Lab as the command line opens it. The cell gets the scenario that the user opens next.
-    pub(crate) fn opened(
-        options: Options,
-        private: PrivateOptions,
-        snapshot: &Snapshot,
-    ) -> (Self, Arc<OnceLock<Next>>) {
+    pub(crate) fn opened(options: Options, snapshot: &Snapshot) -> (Self, Arc<OnceLock<Choice>>) {
         let next = Arc::default();
-        let prepare = |app: &mut App| app.take_options(options, private, Arc::clone(&next));
+        let prepare = |app: &mut App| app.take_options(options, Arc::clone(&next));
         let app = Self::build(snapshot, DESKTOP, None, prepare, App::show);
         // A user does not wait for the editor's simulations either.
         Runner::Frames(Duration::ZERO).install(&app.harness.ctx);
@@ -171,13 +167,13 @@ impl TestApp {
     pub(crate) fn take_commands(&self) -> Vec<Command> {
         let command = |request| match request {
             Request::Command(command) => command,
-            other => panic!("{other:?} is no command"),
+            Request::Live(live) => panic!("{live:?} is no command"),
         };
         self.requests.try_iter().map(command).collect()
     }
 
     /// Offers these scenarios. The result gets the one that the user opens.
-    pub(crate) fn offer(&mut self, scenarios: Scenarios) -> Arc<OnceLock<Next>> {
+    pub(crate) fn offer(&mut self, scenarios: Scenarios) -> Arc<OnceLock<Choice>> {
         let next = Arc::default();
         self.harness.state_mut().offer(scenarios, Arc::clone(&next));
         self.frames(2);

@@ -27,7 +27,7 @@ use twinboard_execution::world::request::{MAX_WAITING_REQUESTS, Request};
 use twinboard_execution::world::snapshot_sender::SnapshotSender;
 
 use super::App;
-use crate::gui::dialogs::chooser::{Mode, Next, Scenarios};
+use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
 use crate::gui::editor::{Disk, Source};
@@ -94,7 +94,7 @@ pub struct Page {
     last_request: Option<Request>,
     snapshots: SnapshotSender,
     /// Gets what the user wants to open next.
-    next: Arc<OnceLock<Next>>,
+    next: Arc<OnceLock<Choice>>,
     /// When the last frame was, in seconds.
     last_frame: Option<f64>,
     /// How many edits there were, and the zoom, when the page was last saved.
@@ -327,7 +327,7 @@ impl Page {
     /// user must first answer a question about the files.
     fn take_next_run(&mut self) -> Option<Result<(RunSpec, Drafts), String>> {
         let dropped = self.take_dropped();
-        let choice = self.next.get().map(|next| next.choice.clone());
+        let choice = self.next.get().cloned();
         if dropped.is_none() && choice.is_none() {
             return None;
         }

@@ -174,7 +174,6 @@ impl Outbox {
 
 #[cfg(test)]
 mod tests {
-    use twinboard_configuration::conf::scenario::PrivateStep;
     use twinboard_execution::world::request::LiveRequest;
 
     use super::*;
@@ -185,7 +184,7 @@ mod tests {
         let (outbox, requests) = Outbox::new(&Context::default(), sender);
         outbox.send(Command::FreshStart);
         assert!(requests.try_recv().is_err());
-        outbox.send(PrivateStep::Console("mosquitto_sub -t a -u ann -P secret".to_owned()));
+        outbox.send(Command::Console("mosquitto_sub -t a -u ann -P secret".into()));
         outbox.send(LiveRequest::Decline);
         assert_eq!(requests.try_iter().collect::<Vec<_>>(), [const { AppRequest::WorldIsBusy }; 2]);
         assert_eq!(commands.try_iter().count(), 1);

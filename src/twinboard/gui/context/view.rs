@@ -166,7 +166,8 @@ mod tests {
         let (_, display) = cx.program(&NodeName::new("global_display")).expect("a display");
         let old: Vec<_> =
             display.state.sensors().map(|sensor| cx.old_since(display, sensor)).collect();
-        let expected = display.state.sensors().map(|sensor| snapshot.old_since(display, sensor));
+        let expected =
+            display.state.sensors().map(|sensor| snapshot.crossings().old_since(display, sensor));
         assert_eq!(old, expected.collect::<Vec<_>>());
         assert_eq!(old.iter().flatten().count(), 3, "the sensors of board 1");
         assert_eq!(cx.tiles().iter().filter(|tile| tile.is_wrong()).count(), 2);

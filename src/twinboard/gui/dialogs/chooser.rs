@@ -45,13 +45,9 @@ pub struct Choice {
     pub mode: Mode,
     /// The theme of the windows, which stays the same.
     pub theme: ThemePreference,
-}
-
-/// A [`Choice`], with what its released type has no field for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Next {
-    pub choice: Choice,
-    pub part_of_plan: Option<PlanPart>,
+    /// The engine of all boards, if the user has chosen one with the system.
+    pub engine: Option<Engine>,
+    pub(crate) part_of_plan: Option<PlanPart>,
 }
 
 /// How something is opened.
@@ -82,10 +78,8 @@ pub(crate) struct Chooser {
     pub begins_afresh: bool,
     /// Whether the application can start a system with another engine.
     pub offers_engines: bool,
-    /// The engine that belongs to the last [`Choice`], whose released type has no field for it.
-    pub chosen_engine: Option<Engine>,
     /// What the user has chosen to do on the dual board, until the Lab has taken it for its hints,
-    /// or for the [`Next`] system.
+    /// or for the next [`Choice`].
     pub part_of_plan: Option<PlanPart>,
 }
 
@@ -168,21 +162,24 @@ impl Chooser {
 
     /// Shows a dialog while it is open. Returns what the user chooses.
     pub(crate) fn show(&mut self, ui: &Ui) -> Option<Choice> {
+        let mut engine = None;
         let (scenario, mode) = self
             .chosen
             .take()
-            .or_else(|| self.show_systems(ui))
+            .or_else(|| self.show_systems(ui, &mut engine))
             .or_else(|| self.show_lessons(ui))?;
-        Some(Choice { scenario, mode, theme: ui.ctx().options(|options| options.theme_preference) })
+        let theme = ui.ctx().options(|options| options.theme_preference);
+        Some(Choice { scenario, mode, theme, engine, part_of_plan: self.part_of_plan })
     }
 
-    fn show_systems(&mut self, ui: &Ui) -> Option<(String, Mode)> {
+    /// `engine` gets the engine of the chosen system.
+    fn show_systems(&mut self, ui: &Ui, engine: &mut Option<Engine>) -> Option<(String, Mode)> {
         let systems = self.systems.as_mut()?;
         let scenarios = self.scenarios.as_ref()?;
         let shown = dialog::show(ui, "Open a system", dialog::LARGE, |ui| {
             systems.show(ui, scenarios, &mut self.discarded)
         });
-        self.chosen_engine = systems.chosen_engine.take();
+        *engine = systems.chosen_engine.take();
         if shown.is_closed || shown.inner.is_some() {
             self.systems = None;
         }

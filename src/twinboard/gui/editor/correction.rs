@@ -6,7 +6,6 @@ use std::path::PathBuf;
 
 use egui::{Align, CentralPanel, Frame, Key, Modifiers, Panel, ScrollArea, Ui};
 use lucide_icons::Icon;
-use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::paths::is_conf;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::folder::transaction::Transaction;
@@ -47,8 +46,8 @@ pub(crate) struct Correction {
 pub(crate) enum AfterCorrection {
     /// The corrected files are saved, and can start.
     Start,
-    /// The files stay as they were. The engine is that of the chosen system, if it names one.
-    OpenAnother(Choice, Option<Engine>),
+    /// The files stay as they were.
+    OpenAnother(Choice),
 }
 
 #[derive(Debug)]
@@ -120,7 +119,7 @@ impl Correction {
         CentralPanel::default().frame(Frame::new()).show(ui, |ui| self.show_text(ui));
         self.chooser.open_dropped(ui, false);
         if let Some(choice) = self.chooser.show(ui) {
-            return Some(AfterCorrection::OpenAnother(choice, self.chooser.chosen_engine.take()));
+            return Some(AfterCorrection::OpenAnother(choice));
         }
         if !saves || self.obstacle.is_some() || dialog::is_open(ui) {
             return None;
@@ -315,7 +314,7 @@ mod tests {
         window.step();
         window.key_press(Key::Enter);
         window.run_steps(2);
-        let Some(AfterCorrection::OpenAnother(choice, None)) = window.state() else {
+        let Some(AfterCorrection::OpenAnother(choice)) = window.state() else {
             panic!("{:?}", window.state());
         };
         assert_eq!(choice.scenario, "counting");

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::draft::Draft;
 
@@ -42,9 +41,6 @@ pub(crate) trait DataKeeper: std::fmt::Debug + Send + Sync {
 
     /// Whether another process runs the system with this name or path in real time.
     fn runs_elsewhere(&self, scenario: &str) -> bool;
-
-    /// Notes the engine that the user has chosen together with the next system, if any.
-    fn choose_engine(&self, engine: Option<Engine>);
 
     /// Whether a broker of the system could not listen at this address, because a program does.
     fn is_port_in_use(&self, address: SocketAddr) -> bool;

@@ -48,7 +48,7 @@ use self::testing::Testing;
 use self::verdict::Verdict;
 use super::context::outbox::Outbox;
 use super::context::truth;
-use super::dialogs::chooser::{Choice, Chooser, Next, PlanPart};
+use super::dialogs::chooser::{Choice, Chooser, PlanPart};
 use super::dialogs::consent;
 use super::dialogs::export::Export;
 use super::dialogs::fresh_start::FreshStart;
@@ -141,7 +141,7 @@ pub(crate) enum LabRequest {
     /// Move all windows to their default places.
     Arrange,
     /// Open another scenario instead of this one.
-    Open(Next),
+    Open(Choice),
 }
 
 /// What is saved for the next start.
@@ -261,7 +261,7 @@ impl Lab {
             self.begin_plan(part_of_plan);
             return request;
         };
-        Some(LabRequest::Open(Next { choice, part_of_plan }))
+        Some(LabRequest::Open(choice))
     }
 
     /// Gives the hints for a part of the plan for a class, if there is one.
@@ -315,11 +315,7 @@ impl Lab {
         self.chooser
             .follow_draft(self.editor.files().and_then(|files| files.source.draft.as_deref()));
         self.chooser.open_dropped(ui, cx.run_status.is_some());
-        let choice = self.chooser.show(ui)?;
-        if let Some(keeper) = self.editor.data_keeper() {
-            keeper.choose_engine(self.chooser.chosen_engine.take());
-        }
-        Some(choice)
+        self.chooser.show(ui)
     }
 
     /// Shows the map, and carries out what the user does on it: a button, a new bridge, a

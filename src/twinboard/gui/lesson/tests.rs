@@ -520,7 +520,7 @@ fn a_finished_lesson_offers_the_next_one_and_the_next_step_of_the_plan() {
         let next = learner.offer(scenarios());
         learner.click("Finish");
         learner.click_last(button);
-        assert_eq!(next.get().map(|next| &*next.choice.scenario), Some(opened));
+        assert_eq!(next.get().map(|next| &*next.scenario), Some(opened));
     }
 }
 

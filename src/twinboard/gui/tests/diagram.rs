@@ -130,8 +130,8 @@ fn retains_a_click(engine: &str, verb: &str) {
     let mut snapshots = std::iter::from_fn(|| world.snapshots.recv_deadline(deadline).ok());
     assert!(snapshots.any(|snapshot| tiles(&snapshot, DISPLAY) == "OOOOOO"));
     world
-        .commands
-        .send(Command::Toggle { program: program(CARD1), sensor: 2.into() })
+        .requests
+        .send(Command::Toggle { program: program(CARD1), sensor: 2.into() }.into())
         .expect("it runs");
     let texts = [(1, "all"), (1, "card1"), (2, "all"), (2, "card1")].map(|(board, topic)| {
         format!("Board {board}'s broker {verb} on sensors/{topic}: sensor 1 OK, sensor 2 KO")

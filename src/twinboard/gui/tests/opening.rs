@@ -18,8 +18,14 @@ fn another_scenario_is_chosen_and_the_windows_close() {
     app.expect(&["no folder gone"]);
     app.click_all(&["Simulated time", "Open Counting"]);
     let theme = ThemePreference::Dark;
-    let choice = Choice { scenario: "counting".to_owned(), mode: Mode::Simulated, theme };
-    assert_eq!(next.get().map(|next| &next.choice), Some(&choice));
+    let choice = Choice {
+        scenario: "counting".to_owned(),
+        mode: Mode::Simulated,
+        theme,
+        engine: None,
+        part_of_plan: None,
+    };
+    assert_eq!(next.get(), Some(&choice));
     assert_eq!(app.take_commands(), [Command::Quit]);
 }
 
@@ -40,7 +46,7 @@ fn a_folder_is_typed_or_dropped() {
         } else {
             drop(&mut app, "counting");
         }
-        assert_eq!(next.get().map(|next| &*next.choice.scenario), Some("counting"));
+        assert_eq!(next.get().map(|next| &*next.scenario), Some("counting"));
     }
 }
 
@@ -55,7 +61,7 @@ fn a_laptop_shows_all_lessons_without_scrolling() {
         assert!(app.painted().iter().any(|text| text.starts_with(&start)), "{number}");
     }
     app.click(&format!("{}. *", lessons.len()));
-    let chosen = next.get().map(|next| (&*next.choice.scenario, next.choice.mode));
+    let chosen = next.get().map(|next| (&*next.scenario, next.mode));
     assert_eq!(chosen, lessons.last().map(|(name, _)| (*name, Mode::Lesson)));
 }
 
@@ -72,7 +78,7 @@ fn each_step_of_the_plan_opens_its_lesson_or_the_dual_board() {
         let next = app.offer(scenarios());
         app.click("Lessons");
         app.click_last(&format!("Step {step} of the plan*"));
-        assert_eq!(next.get().map(|next| (&*next.choice.scenario, next.choice.mode)), expected);
+        assert_eq!(next.get().map(|next| (&*next.scenario, next.mode)), expected);
         assert!(app.find("Forget my progress").is_none(), "the dialog is closed");
     }
 }

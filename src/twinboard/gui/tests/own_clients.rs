@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use twinboard_configuration::system::System;
 use twinboard_execution::world::is_at_rest;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, LabOptions, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_execution::world::reading::truth;
 use twinboard_execution::world::running::RunningWorld;
 use twinboard_execution::world::snapshot::RunState;
@@ -43,20 +43,14 @@ impl LiveLab {
             "while [ \"$1\" != touch -a \"$1\" != sleep ]; do shift; done; exec \"$@\"",
         )
         .expect("a file");
+        let data = Data::new(Some(folder.path()), "lab").expect("a root is given");
         let options = Options {
-            data: Data::new(Some(folder.path()), "lab").expect("a root is given"),
-            auto_ports: true,
-            offset: ::time::UtcOffset::UTC,
-            program_path: "/bin/sh".into(),
-            changed: Box::new(|| {}),
-            entries: None,
-        };
-        let lab = LabOptions {
+            ports: PortChoice::Free,
             folder: Some(folder.path().to_owned()),
             network: || vec![NETWORK.into()],
-            ..LabOptions::default()
+            ..Options::new(data, "/bin/sh".into(), ::time::UtcOffset::UTC)
         };
-        let world = live::start_with(lab, system(files), options).expect("threads");
+        let world = live::start(system(files), options).expect("threads");
         let snapshot = world.snapshots.recv().expect("a snapshot");
         Self { app: TestApp::new(&snapshot), world: Some(world), snapshot, folder }
     }
@@ -161,7 +155,7 @@ fn a_command_is_executed_only_after_consent_to_its_exact_words() {
     lab.wait_until(|lab| !lab.app.shows("Run this command?"));
 
     let start = Command::Node { node: program("card1_monitor"), action: Action::Start };
-    lab.world().commands.send(start.clone()).expect("it runs");
+    lab.world().requests.send(start.clone().into()).expect("it runs");
     lab.wait_until(asks("touch 'first one'"));
     assert!(!exists(&lab, "first one"));
     lab.app.click("Run the commands");
@@ -170,7 +164,7 @@ fn a_command_is_executed_only_after_consent_to_its_exact_words() {
     let changed = with_command("second");
     let change = Command::ChangeSystem(Arc::new(system(&changed)), Arc::new(changed));
     for command in [change, start] {
-        lab.world().commands.send(command).expect("it runs");
+        lab.world().requests.send(command.into()).expect("it runs");
     }
     lab.wait_until(asks("touch second"));
     assert!(!exists(&lab, "second"));
@@ -319,7 +313,7 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     lab.wait_until(|lab| lab.app.verdict_level() == Level::Good && is_at_rest(&lab.snapshot));
     let card2 = NodeName::new("card2_monitor");
     let stop = Command::Node { node: card2.clone(), action: Action::Stop };
-    lab.world().commands.send(stop).expect("it runs");
+    lab.world().requests.send(stop.into()).expect("it runs");
     lab.wait_until(|lab| lab.snapshot.program(&card2).is_some_and(|(_, it)| !it.run.is_alive()));
 
     let mut stream = connect_as_card_2(&lab, true);
@@ -364,7 +358,7 @@ fn a_client_with_the_id_of_a_stopped_program_takes_its_place() {
     lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());
     assert!(!lab.app.shows_part("and then click \"Start\""), "{:?}", lab.app.names());
     let restart = Command::Node { node: NodeName::new("board2"), action: Action::Restart };
-    lab.world().commands.send(restart).expect("it runs");
+    lab.world().requests.send(restart.into()).expect("it runs");
     lab.wait_until(|lab| {
         lab.app.shows_part("Select Card 2 monitor: Client offline")
             && lab.app.shows_part("Your client in the place of Card 2 monitor is offline")
@@ -382,7 +376,7 @@ fn the_demo_does_not_begin_while_a_client_has_the_place_of_a_program() {
     lab.wait_until(|lab| lab.app.verdict_level() == Level::Good && is_at_rest(&lab.snapshot));
     let card2 = NodeName::new("card2_monitor");
     let stop = Command::Node { node: card2.clone(), action: Action::Stop };
-    lab.world().commands.send(stop).expect("it runs");
+    lab.world().requests.send(stop.into()).expect("it runs");
     lab.wait_until(|lab| lab.snapshot.program(&card2).is_some_and(|(_, it)| !it.run.is_alive()));
     let _stream = connect_as_card_2(&lab, true);
     lab.wait_until(|lab| lab.snapshot.successor(&card2).is_some());

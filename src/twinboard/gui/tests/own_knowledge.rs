@@ -45,14 +45,8 @@ impl Running {
         let files = Folder::builtin("dual-board").expect("built in").open("host").expect("valid");
         let system = System::of_one_program("apart", files, &program(name), Some(address));
         let mut apart = Self::new(|data| {
-            let options = Options {
-                data: Data::new(Some(data), "apart").expect("a root is given"),
-                auto_ports: false,
-                offset: UtcOffset::UTC,
-                program_path: std::path::PathBuf::new(),
-                changed: Box::new(|| {}),
-                entries: None,
-            };
+            let data = Data::new(Some(data), "apart").expect("a root is given");
+            let options = Options::new(data, std::path::PathBuf::new(), UtcOffset::UTC);
             live::start(system.expect("a program"), options).expect("threads")
         });
         apart.wait_until("its restore", |snapshot| tiles(snapshot, name) == "OOOOOO");
@@ -61,7 +55,7 @@ impl Running {
 
     fn send(&mut self, command: Command) {
         let before = self.snapshot.commands_done;
-        self.world.commands.send(command).expect("the world runs");
+        self.world.requests.send(command.into()).expect("the world runs");
         self.wait_until("a command", |snapshot| snapshot.commands_done > before);
     }
 

@@ -41,7 +41,7 @@ fn real_machines() -> LiveLab {
 #[test]
 fn a_laptop_shows_only_what_it_knows() {
     let real = real_machines();
-    let send = |command| real.world().commands.send(command).expect("it runs");
+    let send = |command: Command| real.world().requests.send(command.into()).expect("it runs");
     let mut lab = LiveLab::start(&laptop(&real));
     lab.wait_until(|lab| lab.app.shows("Connected to Board 2"));
     lab.wait_until(|lab| lab.app.shows("Select bridge_to_broker1: Connected"));
@@ -79,7 +79,7 @@ fn restarts_of_the_real_broker_are_no_takeovers() {
     let real = real_machines();
     let act = |action| {
         let command = Command::Node { node: program("board2"), action };
-        real.world().commands.send(command).expect("it runs");
+        real.world().requests.send(command.into()).expect("it runs");
     };
     let failed_attempts = |lab: &LiveLab| lab.snapshot.lab.attempts("global_display").count;
     let is_online = |lab: &LiveLab| lab.snapshot.programs().all(|(_, program)| program.is_online());
@@ -122,7 +122,7 @@ fn a_laptop_tells_a_silent_source_from_one_that_is_gone() {
     assert!(lab.app.shows("Global display shows sensor 5 as OK"));
 
     let kill = Command::Node { node: program("card2_monitor"), action: Action::Kill };
-    real.world().commands.send(kill).expect("it runs");
+    real.world().requests.send(kill.into()).expect("it runs");
     lab.wait_until(|lab| lab.app.shows("No heartbeat for sensors 1, 2, 3, 4, 5, 6"));
     lab.app.expect(&["sensor 5 as OK; this may be out of date"]);
     assert!(lab.app.painted().contains(&"no heartbeat"), "the timeline shows it, too");

@@ -83,7 +83,7 @@ impl Teacher {
             return self.app.snapshot();
         };
         for command in self.app.take_commands() {
-            world.commands.send(command).expect("the world runs");
+            world.requests.send(command.into()).expect("the world runs");
         }
         if let Ok(next) = world.snapshots.recv_timeout(Duration::from_millis(200)) {
             *last = next;

@@ -11,9 +11,8 @@ use std::collections::BTreeSet;
 use twinboard_configuration::conf::node_switch::NodeSwitch::{
     self, Disk, PersistentSession, Qos, Retain,
 };
-use twinboard_configuration::conf::scenario::{Condition, PrivateStep};
+use twinboard_configuration::conf::scenario::Condition;
 use twinboard_configuration::system::System;
-use twinboard_configuration::system::command::to_command;
 use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::world::condition::unmet_reason;
@@ -421,7 +420,7 @@ fn a_disk_that_was_off_does_not_excuse_a_later_loss() {
     lab.power("board2", false).power("board2", true);
     run_files(&mut lab, &Folder::builtin("dual-board").expect("it is built in"));
     assert_eq!(window(&mut lab).verdict_level(), Level::Good);
-    let erase = to_command(&PrivateStep::EraseDisk("board2".to_owned()).into());
+    let erase = Command::EraseDisk { board: HostName::new("board2") };
     lab.power("board2", false).execute(erase).power("board2", true);
     assert_eq!(window(&mut lab).verdict_level(), Level::Bad);
 }
@@ -600,7 +599,7 @@ fn a_watcher_is_not_blamed_for_a_retained_message_that_a_disk_has_discarded() {
 #[test]
 fn the_timeline_has_a_lost_session_after_the_edit_of_a_program() {
     let mut lab = lab_with(&[(DISPLAY, Qos(QoS::AtLeastOnce))], true);
-    let erase = to_command(&PrivateStep::EraseDisk("board1".to_owned()).into());
+    let erase = Command::EraseDisk { board: HostName::new("board1") };
     let end = lab.power("board1", false).execute(erase).power("board1", true).snapshot();
     assert!(end.lab.history.part("board2").iter().any(|change| change.command().is_none()));
 }

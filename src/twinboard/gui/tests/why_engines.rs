@@ -50,7 +50,7 @@ fn why_after_power_failure(engine: &str) -> TestApp {
     let click = Command::Toggle { program: program("card1_monitor"), sensor: 2.into() };
     for (done, command) in (0..).zip([power(false), click, power(true)]) {
         settle(done);
-        world.commands.send(command).expect("the world runs");
+        world.requests.send(command.into()).expect("the world runs");
     }
     let mut app = TestApp::sized(&settle(3), LAPTOP);
     world.end();

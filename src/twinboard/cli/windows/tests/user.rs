@@ -24,8 +24,8 @@ use twinboard_execution::world::snapshot::BrokerView;
 use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
-use crate::cli::windows::{RunningLab, next_arguments, next_variables};
-use crate::gui::{Next, TestApp};
+use crate::cli::windows::{RunningLab, next_arguments, next_variables, part_of_plan};
+use crate::gui::{self, Choice, TestApp};
 
 const COMMENT: &str = "# From an editor\n";
 const MISTAKE: &str = "listner 1\n";
@@ -66,7 +66,7 @@ pub(super) struct OpenLab {
     pub app: TestApp,
     pub snapshot: Arc<Snapshot>,
     running: RunningLab,
-    next: Arc<OnceLock<Next>>,
+    next: Arc<OnceLock<Choice>>,
     /// How many requests the world has got.
     sent: u64,
 }
@@ -119,8 +119,8 @@ impl User {
         let started = command_line.start(folder, root, program, UtcOffset::UTC, Box::new(|| {}));
         let (running, options) = started.expect("it starts");
         let snapshot = running.world.snapshots.recv().expect("a snapshot");
-        let private = running.private_options(self.variables.iter().cloned());
-        let (app, next) = TestApp::opened(options, private, &snapshot);
+        let part_of_plan = part_of_plan(self.variables.iter().cloned());
+        let (app, next) = TestApp::opened(gui::Options { part_of_plan, ..options }, &snapshot);
         let mut lab = OpenLab { app, snapshot, running, next, sent: 0 };
         lab.settle();
         lab
@@ -240,7 +240,7 @@ impl User {
     fn wait(&mut self) {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
-        let arguments = next_arguments(&next.choice, &lab.running.keeper.engines_for(&next.choice));
+        let arguments = next_arguments(next, &lab.running.keeper.engines_for(next));
         self.variables = next_variables(next).into();
         self.quit();
         self.start(arguments);

@@ -7,10 +7,8 @@
 
 use egui::{Rect, Sense, vec2};
 use lucide_icons::Icon;
-use twinboard_configuration::conf::scenario::PrivateStep;
-use twinboard_configuration::system::{Action, Command};
+use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_execution::world::request::LiveRequest;
-use twinboard_execution::world::request::Request;
 use twinboard_messaging::text::counted;
 
 use super::{CardAction, Holdings, NodeCard};
@@ -358,7 +356,9 @@ impl NodeCard {
                 }
             }
             CardAction::KeepCounting => {
-                canvas.outbox.send(Request::Step(PrivateStep::KeepCounting(self.id.to_string())));
+                canvas
+                    .outbox
+                    .send(Command::KeepCounting { program: NodeName::new(&self.id.to_string()) });
             }
             CardAction::Client(request) => canvas.outbox.send(request.clone()),
         }

@@ -9,7 +9,6 @@ mod tests;
 use egui::text::{CCursor, CCursorRange};
 use egui::{Align2, Event, Key, Modifiers, Rect, Role, TextEdit, TextStyle, Ui, WidgetInfo};
 use lucide_icons::Icon;
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_execution::trace::payload_preview;
@@ -231,7 +230,7 @@ impl Console {
             (Some(lines), _) => self.notes.add(snapshot, text, Ok(lines.join("\n"))),
             (None, Err(why)) => self.notes.add(snapshot, text, Err(why)),
             (None, Ok(_)) => {
-                outbox.send(PrivateStep::Console(text.to_owned()));
+                outbox.send(Command::Console(text.into()));
                 if snapshot.run_status.as_ref().is_some_and(|run| !run.playing) {
                     outbox.send(Command::RunControl(RunControl::Play));
                 }

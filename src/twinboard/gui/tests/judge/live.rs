@@ -9,7 +9,7 @@ use time::UtcOffset;
 use twinboard_execution::verdict::journey::HopState;
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 
 use super::claims::{self, Falsehood, ensure};
 use super::schedule::{Action, Lab, Step};
@@ -23,14 +23,9 @@ fn data(root: &Path) -> Data {
 
 /// Starts the lab, plays the steps, and closes it. Returns its last snapshot.
 fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapshot> {
-    let options = Options {
-        data: data(root),
-        auto_ports: true,
-        offset: UtcOffset::UTC,
-        program_path: PathBuf::new(),
-        changed: Box::new(|| {}),
-        entries: None,
-    };
+    let data = data(root);
+    let options =
+        Options { ports: PortChoice::Free, ..Options::new(data, PathBuf::new(), UtcOffset::UTC) };
     let world = live::start((*lab.system).clone(), options).expect("threads");
     let receiver = world.snapshots.clone();
     let deadline = Instant::now() + Duration::from_mins(3);
@@ -43,7 +38,7 @@ fn run(lab: &Lab, root: &Path, steps: &[Step], truth: &mut Truth) -> Arc<Snapsho
         let command = lab.command(text).expect("a valid step");
 
         truth.note_command(&command);
-        world.commands.send(command).expect("the world runs");
+        world.requests.send(command.into()).expect("the world runs");
         assert!(snapshots.any(|snapshot| snapshot.commands_done >= done), "no end of `{text}`");
     }
     world.end();

@@ -12,7 +12,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinboard_configuration::conf::scenario::PrivateStep;
 use twinboard_configuration::system::{Action, Command, HostName, System};
 use twinboard_execution::verdict::Cause;
 use twinboard_execution::world::sim::World;
@@ -225,8 +224,8 @@ impl Truth {
         if let Command::Cable { command: CableCommand::Set(fault), .. } = command {
             self.has_repeats |= matches!(fault.kind, FaultKind::Repeat(_));
         }
-        if let Some(PrivateStep::EraseDisk(board)) = command.private_step() {
-            let board = HostName::new(&board);
+        if let Command::EraseDisk { board } = command {
+            let board = board.clone();
             let broker = broker_name(&self.system, &board);
             let is_on_erased_disk =
                 |item: &Item| self.held.iter().any(|it| it.broker == board && it.item == *item);

@@ -11,7 +11,7 @@ use twinboard_configuration::system::{Action, BridgeName, Command, NodeName, Sys
 use twinboard_execution::verdict::account::{Reason, Wait};
 use twinboard_execution::world::condition::holds;
 use twinboard_execution::world::live::data::Data;
-use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_execution::world::snapshot::{BridgeState, CableState};
 use twinboard_execution::world::{RunningWorld, Snapshot};
 
@@ -68,14 +68,9 @@ pub(in crate::gui::tests) fn start_on(
     }
     let opened = folder.open_with("host", &choices);
     let system = System::build("lab", opened.expect("valid files")).expect("a system");
-    let options = Options {
-        data: Data::new(Some(root), "lab").expect("a root is given"),
-        auto_ports: true,
-        offset: UtcOffset::UTC,
-        program_path: built_program(),
-        changed: Box::new(|| {}),
-        entries: None,
-    };
+    let data = Data::new(Some(root), "lab").expect("a root is given");
+    let options =
+        Options { ports: PortChoice::Free, ..Options::new(data, built_program(), UtcOffset::UTC) };
     live::start(system, options).expect("threads")
 }
 
@@ -99,7 +94,7 @@ fn play(engine: &str, (qos, is_clean, failure, missed, extra): (u8, bool, Failur
             if is_ready { Vec::new() } else { vec![format!("not ready for {command:?}")] }
         });
         published += u64::from(matches!(command, Command::Publish { .. }));
-        world.commands.send(command).expect("the world runs");
+        world.requests.send(command.into()).expect("the world runs");
     }
     let steps = cell.commands().len() as u64;
     wait_until_none(&|snapshot| {
@@ -183,7 +178,7 @@ fn the_header_names_a_missing_dup_flag_of_rumqttd_beside_the_allowed_duplicates(
     let fault = fault.expect("a break");
     let click = Command::Toggle { program: NodeName::new("card1_monitor"), sensor: 1.into() };
     let relay = |action| Command::Bridge { bridge: BridgeName::new("bridge_to_broker1"), action };
-    world.commands.send(relay(Action::Stop)).expect("the world runs");
+    world.requests.send(relay(Action::Stop).into()).expect("the world runs");
     assert!(snapshots.any(|snapshot| {
         snapshot
             .brokers()
@@ -191,7 +186,7 @@ fn the_header_names_a_missing_dup_flag_of_rumqttd_beside_the_allowed_duplicates(
             .all(|it| it.state == BridgeState::Stopped)
     }));
     for command in [fault, click, relay(Action::Start)] {
-        world.commands.send(command).expect("the world runs");
+        world.requests.send(command.into()).expect("the world runs");
     }
     let last = snapshots
         .find(|it| !it.verdict.breaches.is_empty() && holds(&Condition::Agree, it))
