@@ -44,6 +44,12 @@ pub struct Finding {
     /// What to do.
     #[serde(rename = "cure")]
     pub fix: String,
+    /// Whether it says that a file or a folder cannot be read.
+    #[serde(skip)]
+    pub is_about_unreadable: bool,
+    /// Whether it says that a mosquitto before 2.1 does not start with the line.
+    #[serde(skip)]
+    pub stops_old_mosquitto: bool,
 }
 
 impl fmt::Display for Finding {

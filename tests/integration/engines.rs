@@ -331,8 +331,8 @@ fn an_external_broker_is_used_and_never_stopped() {
     assert_matches!(answer, ClientEvent::Acknowledged(_));
     world.execute_ok(Command::Judge);
     let (expected, notes) =
-        (", but `board1` retains sensors/all = other", &world.snapshot().verdict.notes);
-    assert!(notes.iter().any(|note| note.contains(expected)), "{notes:?}");
+        (", but `board1` retains sensors/all = other", world.snapshot().verdict.notes_text());
+    assert!(notes.contains(expected), "{notes}");
     world.end();
     TcpStream::connect(remote.address()).expect("the external broker still runs");
     remote.end(true);

@@ -2,7 +2,6 @@
 
 use twinboard::conf::Folder;
 use twinboard::system::{Command, System};
-use twinboard_configuration::compat::markers::cause_in;
 
 use crate::common::answer::{BOTH_WORLDS, answer_in, assert_says, with_script};
 use crate::common::live;
@@ -99,9 +98,9 @@ fn check_mistyped_port(engine: &str) {
         snapshot.disconnected_parts().iter().any(|part| part.name == BRIDGE)
     });
     world.execute_ok(Command::Judge);
-    let notes = world.snapshot().verdict.notes.join("\n");
+    let notes = world.snapshot().verdict.notes_text();
     world.end();
-    let cause = notes.lines().find_map(cause_in).expect(&notes);
+    let cause = notes.lines().find_map(|note| note.strip_prefix("cause: ")).expect(&notes);
     assert_says(cause, &["the bridge `bridge_to_broker1` is not connected", &address], &[]);
 }
 

@@ -13,6 +13,7 @@ use twinboard::program::{ConnectOptions, Input, Program, ProgramState, SensorNam
 use twinboard::report::VerdictReport;
 use twinboard::verdict::judge;
 use twinboard::world::sim::{ClientNumber, NodeNumber, Sim};
+use twinboard_execution::verdict::account::Account;
 
 use crate::common::sim::add_program;
 
@@ -218,7 +219,7 @@ impl Boards {
     fn check_verdict(&self, context: &str, expected: &[BreachKind]) {
         let verdict = judge(self.sim.ledger().expect("a ledger"), true);
         let other = verdict.breaches.iter().any(|breach| !expected.contains(&breach.kind));
-        let text = || VerdictReport::from(&verdict).text_within(None);
+        let text = || VerdictReport::from(&verdict).text_within(&Account::default(), None);
         assert!(!other && verdict.counts.waiting == 0, "{context}:\n{}", text());
     }
 }

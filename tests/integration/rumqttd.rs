@@ -287,8 +287,8 @@ fn a_restart_is_a_loss_with_its_reason_and_the_relay_brings_the_retained_message
                 !snapshot.verdict.breaches.is_empty()
                     && snapshot
                         .verdict
-                        .notes
-                        .iter()
+                        .notes_text()
+                        .lines()
                         .any(|note| note.contains(board) && note.contains("has no persistence"))
             });
         });
@@ -389,7 +389,7 @@ fn without_the_bridge_flag_a_cause_says_that_the_qos_stays() {
     run_plain(with_lines(&["rumqttd"], &lines(2)).expect("a system"), |world| {
         change_lines(world, &["rumqttd"], &lines(0));
         world.wait_until("the cause is told", |snapshot| {
-            snapshot.verdict.notes.iter().any(|note| note.contains("may ignore the new QoS"))
+            snapshot.verdict.notes_text().contains("may ignore the new QoS")
         });
     });
 }

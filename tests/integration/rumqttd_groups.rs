@@ -64,11 +64,7 @@ fn assert_healthy(world: &mut World) {
     world.execute_ok(Command::Judge);
     let snapshot = world.snapshot();
     assert!(snapshot.verdict.is_kept(), "{:#?}", snapshot.verdict);
-    assert!(
-        !snapshot.verdict.notes.concat().contains("because rumqttd"),
-        "{:#?}",
-        snapshot.verdict
-    );
+    assert!(!snapshot.verdict.notes_text().contains("because rumqttd"), "{:#?}", snapshot.verdict);
     assert_eq!(snapshot.lab.account.exceptions(&Outcome::WARNINGS).len(), 0);
 }
 

@@ -38,7 +38,7 @@ pub fn connect_packet(id: &str, keep_alive_s: u8, will_topic: Option<&str>) -> V
 }
 
 pub fn has_note(snapshot: &Snapshot, words: &[&str]) -> bool {
-    snapshot.verdict.notes.iter().any(|note| words.iter().all(|word| note.contains(word)))
+    snapshot.verdict.notes_text().lines().any(|note| words.iter().all(|word| note.contains(word)))
 }
 
 pub fn wait_for_cause(world: &mut World, words: &[&str]) {

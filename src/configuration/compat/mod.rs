@@ -7,5 +7,4 @@
 //!
 //! *Released* means part of the public Rust API, or of a file format, of a published version.
 
-pub mod markers;
 pub(crate) mod paths;

@@ -1,6 +1,7 @@
 //! The text of a broker's config file, kept beside the parsed settings. A real mosquitto is started
 //! from this text, and later checks use it to quote the line that they complain about.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use super::error::Mistake;
@@ -16,6 +17,8 @@ pub struct ConfText {
     pub folder: Option<PathBuf>,
     /// The files and lines from which the lines of the text come.
     pub origins: Origins,
+    /// The texts of its password files and ACLs that may be on no disk, by their names.
+    pub unsaved_files: BTreeMap<String, String>,
 }
 
 impl ConfText {

@@ -143,7 +143,7 @@ impl Gateway<'_> {
             config.listeners.push(mqtt);
         }
         config.listeners.push(http);
-        config.origins.settings.is_disabled = !has_mqtt;
+        config.is_disabled = !has_mqtt;
         config.settings.access = AccessRules { common, by_port }.into();
         config.settings.bridges = self.bridges(host)?;
         if self.variables.switch("WEBHOOK_ENABLED")? == Some(true) {

@@ -11,10 +11,11 @@
 use std::fmt;
 
 use thiserror::Error;
+use twinboard_messaging::broker::MosquittoVersion;
 use twinboard_messaging::text::{SCREEN_LINE, brief, shortened, visible};
 
+use super::advice::correction::Correction;
 use super::characters::Odd;
-use crate::compat::markers;
 
 /// What a mistake means for mosquitto and for Twinboard's broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -45,9 +46,16 @@ pub struct Mistake {
     pub line: Option<usize>,
     /// The text of the line, without spaces around it.
     pub text: String,
+    /// What is wrong. [`Self::sentence`] also says who refuses the line.
     pub message: String,
     /// What to do, if that is not obvious.
     pub help: Option<String>,
+    /// The edits that follow the help, if it has any.
+    pub correction: Option<Box<Correction>>,
+    /// The mosquitto that does not start because of this, although Twinboard's broker does.
+    pub refused_by: Option<MosquittoVersion>,
+    /// Whether it says that a file or a folder cannot be read.
+    pub is_about_unreadable: bool,
 }
 
 impl Mistake {
@@ -59,6 +67,12 @@ impl Mistake {
     /// A mistake that is not in a single line.
     pub fn of_file(file: &str, what: impl Into<String>, help: impl Into<String>) -> Self {
         Self { file: file.to_owned(), ..Self::new(what).with_help(help) }
+    }
+
+    /// A file or a folder that cannot be read. `what` names it, with any path in backticks.
+    pub(crate) fn unreadable(what: impl fmt::Display, why: impl fmt::Display) -> Self {
+        let message = format!("{what} cannot be read: {why}");
+        Self { is_about_unreadable: true, ..Self::new(message.trim_start()) }
     }
 
     /// A line that mosquitto accepts, but that does not do what it seems to do.
@@ -79,18 +93,19 @@ impl Mistake {
         if self.kind != MistakeKind::Invalid {
             return self;
         }
-        Self { message: markers::refused_by_2_1(&self.message), kind: MistakeKind::Refused, ..self }
+        Self { kind: MistakeKind::Refused, refused_by: Some(MosquittoVersion::V2_1), ..self }
     }
 
-    /// What is wrong, without the words that mosquitto does not start.
-    pub(crate) fn cause(&self) -> &str {
-        markers::without_refusal(&self.message)
-    }
-
-    /// Changes "mosquitto 2.1 does not start" in the message to version 2.0.
-    pub(crate) fn name_mosquitto_2_0(&mut self) {
-        if self.kind == MistakeKind::Refused {
-            self.message = markers::refused_by_2_0(self.cause());
+    /// What is wrong, after the words that mosquitto does not start if that is so.
+    pub fn sentence(&self) -> String {
+        match self.refused_by {
+            Some(MosquittoVersion::V2_0) => {
+                format!("mosquitto 2.0 does not start: {}", self.message)
+            }
+            Some(MosquittoVersion::V2_1) => {
+                format!("mosquitto 2.1 does not start: {}", self.message)
+            }
+            None => self.message.clone(),
         }
     }
 
@@ -108,7 +123,17 @@ impl Mistake {
     }
 
     pub(crate) fn with_help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(help.into()), ..self }
+        Self { help: Some(help.into()), correction: None, ..self }
+    }
+
+    /// Adds what follows from it to the message, and makes it `Misleading`.
+    pub(crate) fn so(self, consequence: &str, help: &str) -> Self {
+        let message = format!("{}, so {consequence}", self.message);
+        Self { message, ..self }.with_help(help).with_kind(MistakeKind::Misleading)
+    }
+
+    pub(crate) fn in_file(self, file: &str) -> Self {
+        Self { file: file.to_owned(), ..self }
     }
 
     pub(crate) fn with_kind(self, kind: MistakeKind) -> Self {
@@ -122,7 +147,7 @@ impl fmt::Display for Mistake {
         if let Some(line) = self.line {
             write!(f, "{line}:")?;
         }
-        write!(f, " {}", brief(&self.message))?;
+        write!(f, " {}", brief(self.sentence()))?;
         if !self.text.is_empty() {
             let between_tabs: Vec<_> = self.text.split('\t').map(visible).collect();
             write!(f, "\n    {}", shortened(&between_tabs.join("\t"), SCREEN_LINE))?;

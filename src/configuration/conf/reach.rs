@@ -65,7 +65,7 @@ impl Config {
         if listeners.is_empty() {
             listeners.push(Listener::new(DEFAULT_PORT, Some("localhost".to_owned()), 0));
         }
-        let is_text = |index| self.origins.settings.text_listeners.contains(&index);
+        let is_text = |index| self.text_listeners.contains(&index);
         listeners
             .into_iter()
             .enumerate()
@@ -75,7 +75,7 @@ impl Config {
 
     fn reach_of(&self, listener: Listener, is_text: bool) -> ListenerReach {
         let is_open = !listener.is_on_loopback()
-            && !self.origins.access.on_loopback_interface.contains(&listener.line);
+            && !self.access_sources.on_loopback_interface.contains(&listener.line);
         let ports = self.container().into_iter().flat_map(|container| &container.ports);
         let published = ports
             .filter(|ports| ports.inside.contains(&listener.port))
@@ -91,7 +91,7 @@ impl Config {
             login: self.login_of_listener(&listener, is_text),
             places: self.deciding_lines(&listener, published.as_ref()),
             may_be_open: self.settings.limits.like_mosquitto
-                && self.origins.access.doubtful_addresses.contains(&listener.line),
+                && self.access_sources.doubtful_addresses.contains(&listener.line),
             listener,
             is_text,
             published,
@@ -99,7 +99,7 @@ impl Config {
     }
 
     fn login_of_listener(&self, listener: &Listener, is_text: bool) -> Login {
-        if self.origins.access.half_certificates.contains_key(&listener.line) {
+        if self.access_sources.half_certificates.contains_key(&listener.line) {
             return Login::BrokenTls;
         }
         let access = self.settings.access.at(Some(listener.port));
@@ -136,8 +136,8 @@ impl Config {
 
     /// Names the lines that open a listener, decide its login, and publish its port.
     fn deciding_lines(&self, listener: &Listener, published: Option<&Published>) -> String {
-        let half_certificate = self.origins.access.half_certificates.get(&listener.line);
-        let login_line = half_certificate.or(self.origins.access.logins.get(&listener.line));
+        let half_certificate = self.access_sources.half_certificates.get(&listener.line);
+        let login_line = half_certificate.or(self.access_sources.logins.get(&listener.line));
         let lines = [&listener.line].into_iter().chain(login_line).filter(|line| **line > 0);
         let mut places: Vec<_> = lines.map(|line| self.at(*line)).collect();
         if let Some(Published { place: (file, line), .. }) = published {

@@ -17,7 +17,6 @@ use super::advice::allow::AllowedLine;
 use super::error::{Mistake, MistakeKind};
 use super::mosquitto::{Line, options::may_be_in_version_1};
 use super::paths::clean;
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::advice::correction::Correction;
 use crate::conf::mosquitto::LineNumbers;
 
@@ -112,7 +111,7 @@ impl Site {
     /// Why a mistake in the config file may be a false alarm, as a clause that follows "unless":
     /// for example, "the image has the file". None if the mistake is certain.
     pub(crate) fn doubt(&self, mistake: &Mistake) -> Option<String> {
-        let is_missing = is_about_unreadable(&mistake.message);
+        let is_missing = mistake.is_about_unreadable;
         let line = Line::parse(0, &mistake.text);
         let is_version_1 =
             self.container.as_ref().is_some_and(|container| container.image == Some(Image::V1));
@@ -175,7 +174,7 @@ impl Site {
         });
         is_version_in_doubt
             && self.source != Source::VerneMq
-            && !is_about_unreadable(&mistake.message)
+            && !mistake.is_about_unreadable
             && Line::parse(0, &mistake.text).is_none_or(|line| may_be_in_version_1(line.option))
     }
 
@@ -187,7 +186,7 @@ impl Site {
             return self.is_elsewhere(&with_slashes(source));
         }
         let line = Line::parse(0, &mistake.text);
-        is_about_unreadable(&mistake.message)
+        mistake.is_about_unreadable
             && line.is_some_and(|line| line.words().any(|path| self.is_elsewhere(path)))
     }
 
@@ -205,7 +204,7 @@ impl Site {
 
     /// The container and the path in it, if a mistake is about a file that cannot be read there.
     fn missing_in_container<'a>(&self, mistake: &'a Mistake) -> Option<(&Container, &'a str)> {
-        if !is_about_unreadable(&mistake.message) {
+        if !mistake.is_about_unreadable {
             return None;
         }
         Some((self.container.as_ref()?, Line::parse(0, &mistake.text)?.words().last()?))

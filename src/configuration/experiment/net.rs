@@ -73,6 +73,7 @@ impl Net {
             sys_interval: Duration::ZERO,
             standby: None,
             cluster: None,
+            work: None,
             ..settings
         };
         for limits in settings.limits_by_port.values_mut().chain([&mut settings.limits]) {

@@ -59,11 +59,11 @@ pub fn examine(
     let confs = || system.nodes.iter().map(|node| &node.conf);
     // An external broker has other settings than the file that describes it here.
     let remote: BTreeSet<_> =
-        confs().filter(|conf| conf.origins.deployment.is_external).map(|conf| &conf.file).collect();
+        confs().filter(|conf| conf.deployment.is_external).map(|conf| &conf.file).collect();
     found.retain(|Found { finding, .. }| {
         (finding.is_about_a_line() || !remote.contains(&finding.file)) && is_wanted(finding)
     });
-    let comments = AllowComments::new(confs().flat_map(|conf| &conf.origins.advice.allowed));
+    let comments = AllowComments::new(confs().flat_map(|conf| &conf.advice.allowed));
     let allowed = found.extract_if(.., |found| comments.allow(&found.finding)).count();
     found.sort_by_cached_key(|found| order(&found.finding));
     let mut found = verify::try_all(baseline, found, depth);

@@ -92,7 +92,7 @@ pub(super) fn guess<'a>(system: &System, link: &Link<'a>) -> Option<(&'a Address
 
 fn without_guesses(system: &System, is_meant: impl Fn(&Address) -> bool) -> System {
     let mut system = system.clone();
-    for site in system.nodes.iter_mut().flat_map(|node| &mut node.conf.origins.deployment.site) {
+    for site in system.nodes.iter_mut().flat_map(|node| &mut node.conf.deployment.site) {
         for (address, lead) in &mut Arc::make_mut(site).leads {
             if matches!(lead, Lead::Guessed(..)) && is_meant(address) {
                 *lead = Lead::Outside;

@@ -10,7 +10,6 @@ use twinboard_messaging::mqtt::packet::ProtocolLevel;
 use twinboard_messaging::text::{counted, listed};
 
 use super::system::{Link, Node, System};
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::Mistake;
 use crate::conf::advice::bugs::{NO_OFFLINE_QUEUES, STALLED_BRIDGE};
 use crate::conf::mosquitto::Config;
@@ -151,7 +150,7 @@ fn add_unseen(conf: &Config, unseen: &mut Facts) {
         );
         unseen.add_gaps(vec![Gap::at(conf.at(1), fact)]);
     }
-    if container.has_unknown_version && conf.origins.deployment.other_broker.is_none() {
+    if container.has_unknown_version && conf.deployment.other_broker.is_none() {
         let (file, line) = &container.place;
         let fact =
             format!("the version of mosquitto in the image `{}` is unknown", container.image_name);
@@ -177,7 +176,7 @@ fn add_unreadable(system: &System, said: &Said, unfollowed: &mut Facts) {
         .flat_map(|(conf, site)| site.image_files.iter().map(|line| conf.at(*line)))
         .collect();
     let all = system.mistakes.iter().chain(confs().flat_map(|conf| &conf.notes));
-    for mistake in all.filter(|mistake| is_about_unreadable(&mistake.message)) {
+    for mistake in all.filter(|mistake| mistake.is_about_unreadable) {
         if !said.unreadable.contains(&(mistake.file.clone(), mistake.line))
             && !mistake.line.is_some_and(|line| of_images.contains(&(&mistake.file, line)))
         {
@@ -189,8 +188,7 @@ fn add_unreadable(system: &System, said: &Said, unfollowed: &mut Facts) {
 /// What to try if a remote broker that may not be mosquitto refuses a bridge; empty if no bridge to
 /// such a broker has a default that others refuse.
 fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
-    let of_mosquitto =
-        links.iter().filter(|link| link.conf.origins.deployment.other_broker.is_none());
+    let of_mosquitto = links.iter().filter(|link| link.conf.deployment.other_broker.is_none());
     let doubtful: Vec<_> = of_mosquitto
         .filter(|link| system.may_lead_to_other_broker(link) && link.service().is_none())
         .map(|link| link.settings)
@@ -217,7 +215,7 @@ fn refused_defaults(system: &System, links: &[Link<'_>]) -> String {
 
 fn assume_broker(Node { name, conf, .. }: &Node, said: &Said, assumed: &mut Facts) {
     let mut add = |fact: &str| assumed.add(format!("broker `{name}`"), fact);
-    let outside = &conf.origins.outside.paths;
+    let outside = &conf.outside.paths;
     if !outside.is_empty() {
         let files = listed(outside.iter().map(|path| format!("`{path}`")), MAX_NAMES);
         add(&format!("the broker gets the same {files} as this computer has outside your folder"));
@@ -276,7 +274,7 @@ fn assumed_version(conf: &Config) -> Option<String> {
 fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Facts) {
     let Some(address) = link.settings.addresses.first() else { return };
     let fact = match (system.remote_node(link), link.service()) {
-        (Some(remote), _) if remote.conf.origins.deployment.other_broker.is_some() => {
+        (Some(remote), _) if remote.conf.deployment.other_broker.is_some() => {
             format!("this broker accepts the bridge{hint}")
         }
         (Some(remote), _) if remote.conf.has_unseen_main_file() => {
@@ -306,8 +304,8 @@ fn assume_remote(system: &System, link: &Link<'_>, hint: &str, assumed: &mut Fac
 }
 
 pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
-    if let Some(other) = conf.origins.deployment.other_broker {
-        let lines = conf.origins.unread.options.iter();
+    if let Some(other) = conf.deployment.other_broker {
+        let lines = conf.unread.options.iter();
         let lines =
             listed(lines.map(|(line, option)| format!("`{option}` in line {line}")), MAX_NAMES);
         let others = if lines.is_empty() { lines } else { format!(", and not {lines}") };
@@ -324,11 +322,11 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         .flat_map(|container| &container.unfollowed)
         .map(|setting| Gap::at((&setting.place.0, setting.place.1), &setting.what))
         .collect::<Vec<_>>();
-    let includes = conf.origins.unread.includes.iter().map(|line| {
+    let includes = conf.unread.includes.iter().map(|line| {
         let is_of_image = conf.site().is_some_and(|site| site.image_files.contains(line));
         Gap::at(conf.at(*line), if is_of_image { OF_IMAGE } else { UNREADABLE })
     });
-    let plugins = conf.origins.settings.plugins.iter().map(|plugin| {
+    let plugins = conf.plugins.iter().map(|plugin| {
         let fact = if plugin.is_for_persistence() {
             "this plugin counts as `persistence true`; its options are not followed"
         } else {
@@ -337,7 +335,7 @@ pub(super) fn gaps_of_broker(Node { conf, .. }: &Node) -> Vec<Gap> {
         Gap::at(conf.at(plugin.line), fact)
     });
     let mut gaps: Vec<_> = of_container.into_iter().chain(includes).chain(plugins).collect();
-    if let Some(line) = conf.origins.access.per_listener
+    if let Some(line) = conf.access_sources.per_listener
         && conf.image().is_some_and(|image| NO_OFFLINE_QUEUES.is_in(image))
     {
         let fact = "the table does not show the queued messages that this version drops with `per_listener_settings true`";

@@ -145,8 +145,7 @@ impl<'a> Losses<'a> {
     pub fn of(system: &'a System) -> Self {
         let previews = Previews::new(system);
         let mut rows = Vec::new();
-        let is_simulated =
-            |node: usize| system.nodes[node].conf.origins.deployment.other_broker.is_none();
+        let is_simulated = |node: usize| system.nodes[node].conf.deployment.other_broker.is_none();
         for (index, node) in system.nodes.iter().enumerate() {
             if is_simulated(index) && !node.conf.has_unseen_main_file() {
                 rows.extend(Row::of_broker(system, index));

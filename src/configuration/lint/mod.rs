@@ -95,7 +95,7 @@ impl Findings {
         (file, line): (&str, impl Into<Option<usize>>),
         what: impl Into<String>,
         fix: impl Into<String>,
-    ) {
+    ) -> &mut Finding {
         let Check { id, why, .. } = *self.check;
         let finding = Finding {
             id,
@@ -105,8 +105,13 @@ impl Findings {
             message: what.into(),
             why,
             fix: fix.into(),
+            is_about_unreadable: false,
+            stops_old_mosquitto: false,
         };
-        self.all.push(Found { finding, proposals: Vec::new(), correction: Vec::new() });
+        &mut self
+            .all
+            .push_mut(Found { finding, proposals: Vec::new(), correction: Vec::new() })
+            .finding
     }
 
     /// Says that the last finding does not hold if `doubt` is true, and limits its severity.
@@ -136,13 +141,13 @@ impl Findings {
         at: (&str, impl Into<Option<usize>>),
         what: impl Into<String>,
         (conf, correction): (&Config, Correction),
-    ) {
+    ) -> &mut Finding {
         self.add(severity, at, what, correction.words);
-        if let Some(found) = self.all.last_mut() {
-            let actions = correction.actions.into_iter();
-            found.correction =
-                Edit::in_order(actions.map(|(line, action)| Edit::new(conf, line, action)));
-        }
+        let found = self.all.last_mut().expect("it was just added");
+        let actions = correction.actions.into_iter();
+        found.correction =
+            Edit::in_order(actions.map(|(line, action)| Edit::new(conf, line, action)));
+        &mut found.finding
     }
 
     /// Where the test messages went, and the bridges, which their hops name by index.

@@ -94,9 +94,9 @@ pub(super) fn system(
             conf.settings.set_like_mosquitto();
             conf.count_plugin_as_persistence();
         } else if board.engine != Engine::Native {
-            conf.origins.deployment.other_broker = Some(board.engine.name());
+            conf.deployment.other_broker = Some(board.engine.name());
         }
-        conf.origins.deployment.is_external = matches!(board.engine, Engine::Remote(_));
+        conf.deployment.is_external = matches!(board.engine, Engine::Remote(_));
         let ports = conf.ports();
         let is_behind_balancer = |port| {
             balancers
@@ -114,12 +114,12 @@ pub(super) fn system(
                 .map(|to| to.port)
                 .filter(|port| ports.contains(port))
                 .or(ports.iter().copied().next());
-            conf.origins.programs.logins.insert(
+            conf.programs.logins.insert(
                 program.name.clone(),
                 (program.link.username.clone(), port.unwrap_or_default()),
             );
             if program.setup.command().is_some() {
-                conf.origins.programs.commands.push(program.name.clone());
+                conf.programs.commands.push(program.name.clone());
             }
             client(scenario, program)
         });

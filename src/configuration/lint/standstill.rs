@@ -7,7 +7,6 @@
 use super::checks::Harm;
 use super::system::{Link, System};
 use super::{Finding, Severity};
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::is_host;
 use crate::conf::reach::Login;
 
@@ -30,7 +29,7 @@ fn never_connects(system: &System, link: &Link<'_>, findings: &[&Finding]) -> bo
             && is_in_bridge(&finding.file, finding.line)
     });
     let lacks_file = link.conf.notes.iter().any(|note| {
-        is_about_unreadable(&note.message)
+        note.is_about_unreadable
             && is_in_bridge(&note.file, note.line)
             && link.conf.site().is_none_or(|site| site.doubt(note).is_none())
     });

@@ -79,7 +79,7 @@ impl System {
     /// The names of the user's own programs, which are not executed.
     #[doc(hidden)]
     pub fn commands(&self) -> impl Iterator<Item = &str> {
-        self.nodes.iter().flat_map(|node| &node.conf.origins.programs.commands).map(String::as_str)
+        self.nodes.iter().flat_map(|node| &node.conf.programs.commands).map(String::as_str)
     }
 
     /// Whether the files say what is published. Without programs, all messages come from outside.
@@ -114,7 +114,7 @@ impl System {
     pub(super) fn with_cluster_links(&self) -> Self {
         let mut joined = self.clone();
         let cluster_of = |node: &Node| {
-            if node.conf.origins.deployment.other_broker.is_some() {
+            if node.conf.deployment.other_broker.is_some() {
                 return None;
             }
             node.conf.settings.cluster.clone()
@@ -219,8 +219,8 @@ impl System {
         if self.has_bug(node, &SINGLE_HANDSHAKE) {
             return Limit::Fixed;
         }
-        let Config { settings, origins, .. } = &self.nodes[node].conf;
-        Limit::of(settings, origins.deployment.other_broker.is_none() && settings.service.is_none())
+        let Config { settings, deployment, .. } = &self.nodes[node].conf;
+        Limit::of(settings, deployment.other_broker.is_none() && settings.service.is_none())
     }
 
     /// The flows of a bridge whose receivers may drop what an old mosquitto sends after a cut, each
@@ -261,8 +261,7 @@ impl System {
     /// Whether the remote broker of a bridge may be neither mosquitto nor Twinboard's, and so may
     /// refuse `try_private`.
     pub(super) fn may_lead_to_other_broker(&self, link: &Link<'_>) -> bool {
-        self.remote_node(link)
-            .is_none_or(|node| node.conf.origins.deployment.other_broker.is_some())
+        self.remote_node(link).is_none_or(|node| node.conf.deployment.other_broker.is_some())
     }
 
     /// The brokers of the system that an unknown address of a bridge may mean, each with that

@@ -162,6 +162,11 @@ fn broker_node(
     let broker = Broker {
         listen,
         transports: transports(&board.engine, &conf.listeners),
+        text_listeners: conf.text_listeners,
+        holds_text_clients: conf.holds_text_clients,
+        reach: conf.deployment.reach,
+        cafile: board.cafile.clone(),
+        is_without_journal: false,
         settings: Settings { trace: true, ..conf.settings },
         engine: board.engine.clone(),
         conf: text,
@@ -366,8 +371,7 @@ fn refused_bridges(
                 file: file.to_owned(),
                 line: Some(line),
                 text: format!("connection {}", bridge.name),
-                message: format!("it leads to {}: {reason}", remote.name),
-                help: Some(help),
+                ..Mistake::new(format!("it leads to {}: {reason}", remote.name)).with_help(help)
             });
         }
     }

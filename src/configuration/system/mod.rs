@@ -30,9 +30,11 @@ mod switches;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::conf::reach::ListenerReach;
 use crate::conf::scenario::{BreachKind, Expectation, ExploreLimits, Step};
 use crate::conf::secrets::Secrets;
 use crate::conf::{ConfText, Engine, Mistake};
@@ -118,6 +120,16 @@ pub struct Broker {
     /// How clients outside of the lab reach each of these addresses. Missing ones are plain TCP, and
     /// so are all in simulated time.
     pub transports: Vec<Transport>,
+    /// The listeners with `protocol text`, by their indexes.
+    pub text_listeners: BTreeSet<usize>,
+    /// Whether their clients can connect while the broker is a standby.
+    pub holds_text_clients: bool,
+    /// Who can reach each listener of the user's real file.
+    pub reach: Vec<ListenerReach>,
+    /// The authority of its certificate, if it runs outside the lab and has TLS.
+    pub cafile: Option<PathBuf>,
+    /// Whether rumqttd runs as it is, even with `persistence true`.
+    pub is_without_journal: bool,
     /// The settings from its conf file.
     pub settings: Settings,
     /// Which broker it is.
@@ -430,8 +442,8 @@ impl System {
         let Some(known) = self.find(&node.name) else { return false };
         match (&known.role, &node.role) {
             (Role::Broker(known), Role::Broker(broker)) if known.engine == Engine::Native => {
-                **known == Broker { conf: known.conf.clone(), ..Broker::clone(broker) }
-                    && known.conf.origins.settings == broker.conf.origins.settings
+                let (conf, reach) = (known.conf.clone(), known.reach.clone());
+                **known == Broker { reach, conf, ..Broker::clone(broker) }
             }
             _ => known == node,
         }
@@ -459,7 +471,7 @@ impl System {
     pub fn without_journals(mut self) -> Self {
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
             if let Role::Broker(broker) = &mut node.role {
-                broker.conf.origins.deployment.is_without_journal = true;
+                broker.is_without_journal = true;
             }
         }
         self
@@ -561,9 +573,7 @@ impl Broker {
     /// Whether it is a rumqttd whose state Twinboard saves.
     #[doc(hidden)]
     pub fn has_journal(&self) -> bool {
-        self.engine == Engine::Rumqttd
-            && self.settings.persistence
-            && !self.conf.origins.deployment.is_without_journal
+        self.engine == Engine::Rumqttd && self.settings.persistence && !self.is_without_journal
     }
 
     /// Whether it is a rumqttd without a journal, which forgets the handshakes of each connection.
@@ -619,7 +629,7 @@ impl Broker {
 
     /// Whether its listener at this port is for lines of text.
     pub(crate) fn is_text(&self, port: u16) -> bool {
-        let mut text = self.conf.origins.settings.text_listeners.iter();
+        let mut text = self.text_listeners.iter();
         text.any(|index| self.listen.get(*index).is_some_and(|listen| listen.port() == port))
     }
 }

@@ -89,7 +89,7 @@ pub async fn start(options: StartOptions<'_>) -> Result<(Process, Vec<SocketAddr
         if !matches!(entry.name(), "password_file" | "acl_file") {
             return None;
         }
-        let text = options.conf.origins.access.unsaved.get(entry.text())?;
+        let text = options.conf.unsaved_files.get(entry.text())?;
         let file = state.join(format!("{}.{}", entry.name(), files.len()));
         files.insert(file.clone(), text.clone());
         Some(vec![entry.with_value(&file.display().to_string())])

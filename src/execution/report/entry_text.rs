@@ -10,13 +10,7 @@ use crate::trace::wall_clock::WallClock;
 use crate::trace::{Entry, Event, remark};
 
 /// An entry with its number and time of day: `12  10:04:42.123  counter -> board1: PUBLISH 1 …`.
-pub fn text(entry: &Entry, offset: UtcOffset) -> String {
-    text_with(entry, &WallClock::default(), offset)
-}
-
-/// As [`text`], for a trace in which the computer's clock may have jumped.
-#[doc(hidden)]
-pub fn text_with(entry: &Entry, wall_clock: &WallClock, offset: UtcOffset) -> String {
+pub fn text(entry: &Entry, wall_clock: &WallClock, offset: UtcOffset) -> String {
     format!(
         "{:>6}  {}  {}",
         entry.number,

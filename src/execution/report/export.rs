@@ -109,13 +109,11 @@ pub async fn report(snapshot: &Snapshot) -> String {
             .now
             .saturating_sub(snapshot.entries.iter().next().map_or(snapshot.now, |first| first.at))
             .as_secs_f64(),
-        findings: system.findings.to_vec(),
-        steps: Vec::new(),
         expectations: expectation.into_iter().collect(),
-        verdict: VerdictReport::from(&verdict),
         detail: Some(detail),
+        ..Report::of(snapshot, VerdictReport::from(&verdict))
     };
-    let page = html::page_of_run(&report, &snapshot.lab.account, snapshot.epoch.offset());
+    let page = html::page(&report, snapshot.epoch.offset());
     snapshot.secrets().hide_in_report(&page)
 }
 

@@ -210,7 +210,17 @@ mod tests {
 
     fn finding(severity: Severity, line: Option<usize>) -> Finding {
         let [file, message, fix] = ["a.conf", "it goes round", "stop it"].map(str::to_owned);
-        Finding { id: "loop", severity, file, line, message, why: "it never ends", fix }
+        Finding {
+            id: "loop",
+            severity,
+            file,
+            line,
+            message,
+            why: "it never ends",
+            fix,
+            is_about_unreadable: false,
+            stops_old_mosquitto: false,
+        }
     }
 
     #[test]

@@ -148,6 +148,9 @@ pub(crate) fn report(kept: bool) -> Report {
         }],
         verdict: VerdictReport::from(&Verdict::default()),
         detail: None,
+        account: None,
+        disconnected: Vec::new(),
+        secrets: twinboard_configuration::conf::secrets::Secrets::default(),
     }
 }
 

@@ -25,23 +25,17 @@ const PROMISES: [(BreachKind, &str); 9] = [
     (BreachKind::Conduct, "no packet violates the MQTT standard"),
 ];
 
-/// The whole document.
+/// The whole document. The account is in the output of the promises, and fails no test case.
 ///
 /// # Panics
 /// Never: memory can be written.
 pub fn xml(report: &Report) -> String {
-    xml_with(report, &Account::default())
-}
-
-/// The same, with the account in the output of the promises. It fails no test case.
-#[doc(hidden)]
-pub fn xml_with(report: &Report, account: &Account) -> String {
     let mut document = quick_junit::Report::new(clean(&report.scenario));
     document.set_time(Duration::from_secs_f64(report.seconds));
     document.add_test_suite(suite(report, "steps", steps(report)));
     document.add_test_suite(suite(report, "expectations", expectations(report)));
     let mut promises = suite(report, "promises", promises(report));
-    promises.set_system_out(system_out(report, account));
+    promises.set_system_out(system_out(report, &report.account_or_empty()));
     document.add_test_suite(promises);
     document.to_string().expect("memory can be written")
 }
@@ -161,7 +155,7 @@ mod tests {
         report.steps = [(1, 0.5, None), (2, 1.75, Some("late\nby far"))]
             .map(|(number, at, failed)| fixtures::step(number, "wait until \"quiet\"", at, failed))
             .to_vec();
-        report.verdict.notes.push("3 <wait>".to_owned());
+        report.verdict.notes.push(crate::verdict::Note::Other("3 <wait>".to_owned()));
         let entries = &fixtures::both_versions()[..2];
         report.verdict.breaches = ["a & b\u{1b}", "c"]
             .map(|what| fixtures::breach(BreachKind::Doubled, what, entries))

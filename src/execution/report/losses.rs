@@ -136,8 +136,7 @@ fn cells(outcome: Option<Outcome>) -> [String; 3] {
 
 /// The kinds of brokers that stand for those of a system: "mosquitto 2.1".
 fn simulated_as(system: &System) -> String {
-    let simulated =
-        system.nodes.iter().filter(|node| node.conf.origins.deployment.other_broker.is_none());
+    let simulated = system.nodes.iter().filter(|node| node.conf.deployment.other_broker.is_none());
     let kinds = simulated.map(|node| match &node.conf.settings.limits {
         limits if !limits.like_mosquitto => "Twinboard's broker",
         limits if limits.mosquitto_version == MosquittoVersion::V2_0 => "mosquitto 2.0.21",

@@ -46,10 +46,12 @@ use twinboard_messaging::text::{brief, counted, table, visible};
 
 use crate::verdict::Ruling;
 use crate::verdict::account::{Account, Outcome};
+use crate::world::Snapshot;
 
 use detail::Detail;
 pub use verdict::VerdictReport;
 
+/// The result of a run, which `twinboard run` writes as text, JSON, JUnit XML or HTML.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Report {
     /// The scenario's short name.
@@ -68,6 +70,15 @@ pub struct Report {
     /// Topology, timeline and delivery times, if they were asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub detail: Option<Detail>,
+    /// What each subscriber got; none if the run was a test of one program.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub account: Option<Arc<Account>>,
+    /// A sentence for each part that has stayed disconnected without a fault.
+    #[serde(skip)]
+    pub disconnected: Vec<String>,
+    /// What the finished report must not contain.
+    #[serde(skip)]
+    pub secrets: Secrets,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -92,36 +103,36 @@ pub struct ExpectationReport {
     pub why: Option<String>,
 }
 
-/// What the report of a run says besides the released fields of [`Report`].
-#[derive(Debug, Clone, Default, Serialize)]
-#[doc(hidden)]
-pub struct Supplement {
-    pub account: Arc<Account>,
-    /// A sentence for each part that has stayed disconnected without a fault.
-    #[serde(skip)]
-    pub disconnected: Vec<String>,
-    /// What the finished report must not contain.
-    #[serde(skip)]
-    pub secrets: Secrets,
-}
-
-impl Supplement {
-    #[cfg(feature = "live")]
-    pub fn of(snapshot: &crate::world::Snapshot) -> Self {
+impl Report {
+    /// The report on a run that has ended with this snapshot. It has no steps and no expectations yet.
+    pub fn of(snapshot: &Snapshot, verdict: VerdictReport) -> Self {
         let parts = snapshot.disconnected_parts().into_iter().map(|part| part.sentence);
         let pair = snapshot
             .unserved_pair()
             .map(|(machine, _)| format!("nobody serves: `{machine}` waits for its partner"));
         Self {
-            account: Arc::clone(&snapshot.lab.account),
+            scenario: snapshot.system.name.clone(),
+            passed: false,
+            seconds: 0.0,
+            findings: snapshot.system.findings.to_vec(),
+            steps: Vec::new(),
+            expectations: Vec::new(),
+            verdict,
+            detail: None,
+            account: Some(Arc::clone(&snapshot.lab.account)),
             disconnected: parts.chain(pair).collect(),
             secrets: snapshot.secrets(),
         }
     }
 
+    /// The account, which is empty if the report has none.
+    fn account_or_empty(&self) -> Arc<Account> {
+        self.account.clone().unwrap_or_default()
+    }
+
     /// What the last line adds to its result: "; 50 messages missed".
-    fn in_short(&self) -> String {
-        let mut clauses = Vec::from_iter(self.account.counts_text(&Outcome::WARNINGS));
+    fn warnings_in_short(&self) -> String {
+        let mut clauses = Vec::from_iter(self.account_or_empty().counts_text(&Outcome::WARNINGS));
         clauses.extend(self.disconnected.first().map(visible));
         if let [_, others @ ..] = &self.disconnected[..]
             && !others.is_empty()
@@ -129,22 +140,6 @@ impl Supplement {
             clauses.push(format!("{} without a connection", counted(others.len(), "more part")));
         }
         clauses.iter().map(|clause| format!("; {clause}")).collect()
-    }
-}
-
-impl Report {
-    /// The report as JSON, with the key `account`.
-    #[cfg(feature = "live")]
-    #[doc(hidden)]
-    pub fn json_with(&self, supplement: &Supplement) -> String {
-        #[derive(Serialize)]
-        struct Whole<'a> {
-            #[serde(flatten)]
-            report: &'a Report,
-            #[serde(flatten)]
-            supplement: &'a Supplement,
-        }
-        json(&Whole { report: self, supplement })
     }
 
     /// The overall result. It is incomplete if nothing failed but some packets were not seen.
@@ -161,11 +156,7 @@ impl Report {
 
     /// The report for a terminal, with lines of this many characters if that is known.
     pub fn text_within(&self, terminal_width: Option<usize>) -> String {
-        self.text_with(&Supplement::default(), terminal_width)
-    }
-
-    #[doc(hidden)]
-    pub fn text_with(&self, supplement: &Supplement, terminal_width: Option<usize>) -> String {
+        let account = self.account_or_empty();
         let rows = self.expectations.iter().map(|expectation| {
             let verdict = if expectation.kept { "kept" } else { "broken" };
             let why = expectation
@@ -177,7 +168,7 @@ impl Report {
         });
         let lines = table(&rows.collect::<Vec<_>>());
         let mut text: String = self.failed_steps().chain(lines).map(|line| line + "\n").collect();
-        text.push_str(&self.verdict.text_with(&supplement.account, terminal_width));
+        text.push_str(&self.verdict.text_within(&account, terminal_width));
         let kept = self.expectations.iter().filter(|expectation| expectation.kept).count();
         let all = self.expectations.len();
         let steps = self.steps_in_short();
@@ -188,9 +179,9 @@ impl Report {
         };
         let name = visible(&self.scenario);
         let seconds = self.seconds;
-        let mut more = supplement.in_short();
+        let mut more = self.warnings_in_short();
         if !self.verdict.as_expected {
-            let breaches = self.verdict.summary(&supplement.account);
+            let breaches = self.verdict.summary(&account);
             more = format!("; a promise is broken: {breaches}{more}");
         }
         text += &format!(

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCaseStatus};
 use time::UtcOffset;
-use twinboard_configuration::compat::markers::cause_note;
 use twinboard_messaging::text::{brief, counted, visible};
 
 use super::junit::{case, clean, clean_lines, failure, suite};
 use super::{ExpectationReport, Report, html};
 use crate::run::trials::{Grade, Outcome, Results, TestRuling, Trial};
+use crate::verdict::Note;
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub fn lines(results: &Results) -> Vec<String> {
@@ -99,15 +99,15 @@ pub fn report(run: Report, results: &Results) -> Report {
     let mistakes = results.other_causes().into_iter();
     let others = graded([Grade::Warning, Grade::Undecided, Grade::Skipped])
         .map(|outcome| format!("{}: {}", outcome.trial, described(outcome)));
-    let notes = mistakes.map(|mistake| cause_note(mistake.to_string())).chain(others);
-    verdict.notes = notes.chain(results.not_checked()).chain([results.summary()]).collect();
+    let others = others.chain(results.not_checked()).chain([results.summary()]);
+    verdict.notes = mistakes.map(Note::cause).chain(others.map(Note::Other)).collect();
     let passed = results.ruling() == TestRuling::Passed;
     let expectations = start.chain(decided).collect();
-    Report { passed, expectations, verdict, findings: Vec::new(), ..run }
+    Report { passed, expectations, verdict, findings: Vec::new(), account: None, ..run }
 }
 
 pub fn page(report: &Report, results: &Results, offset: UtcOffset) -> String {
-    html::page_with(report, None, results.ruling().words(), offset)
+    html::page_with(report, results.ruling().words(), offset)
 }
 
 /// A case for the first connection, and one for each of the `chosen` trials.

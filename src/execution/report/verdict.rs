@@ -2,14 +2,13 @@
 //! expect breaches of some kinds.
 
 use serde::Serialize;
-use twinboard_configuration::compat::markers::{cause_in, is_hop_note};
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::{counted, visible};
 
 use super::{ExpectationReport, Total, counts_text, ladder};
 use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
-use crate::verdict::{Counts, MAX_PER_KIND, Ruling, Verdict};
+use crate::verdict::{Counts, MAX_PER_KIND, Note, Ruling, Verdict};
 
 /// A verdict with a ladder for each breach.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -22,8 +21,7 @@ pub struct VerdictReport {
     pub as_expected: bool,
     pub counts: Counts,
     pub breaches: Vec<BreachReport>,
-    /// What looks like a breach but is none.
-    pub notes: Vec<String>,
+    pub notes: Vec<Note>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -93,15 +91,9 @@ impl VerdictReport {
         if clauses.is_empty() { None } else { Some(format!("… and {}", clauses.join(", "))) }
     }
 
-    /// For a terminal: a summary, each breach with its ladder, and the notes. `width` is the number
-    /// of characters in a line, if it is known.
-    pub fn text_within(&self, width: Option<usize>) -> String {
-        self.text_with(&Account::default(), width)
-    }
-
-    /// The same, with what the subscribers have not got exactly once.
-    #[doc(hidden)]
-    pub fn text_with(&self, account: &Account, width: Option<usize>) -> String {
+    /// For a terminal: what the subscribers have not got exactly once, a summary, each breach with
+    /// its ladder, and the notes. `width` is the number of characters in a line, if it is known.
+    pub fn text_within(&self, account: &Account, width: Option<usize>) -> String {
         let mut text = String::new();
         let Counts { published, delivered, .. } = self.counts;
         let sum = self.traffic(account);
@@ -120,8 +112,10 @@ impl VerdictReport {
             }
             Ruling::Incomplete => format!("incomplete  not every packet was seen: {sum}"),
         };
-        for cause in self.notes.iter().filter_map(|note| cause_in(note)) {
-            text += &format!("  cause   {}\n", visible(cause));
+        for note in &self.notes {
+            if let Note::Cause(why) = note {
+                text += &format!("  cause   {}\n", visible(why));
+            }
         }
         for (word, sentence) in super::account::lines(account) {
             text += &format!("  {word:7} {sentence}\n");
@@ -142,7 +136,8 @@ impl VerdictReport {
         if !self.breaches.is_empty() {
             text.push('\n');
         }
-        for note in self.notes_beside(account).filter(|note| cause_in(note).is_none()).map(visible)
+        for note in
+            self.notes_beside(account).filter(|note| !matches!(note, Note::Cause(_))).map(visible)
         {
             text += &format!("  note    {note}\n");
         }
@@ -165,12 +160,13 @@ impl VerdictReport {
     }
 
     /// The notes, without the counts of single hops if the account covers their messages.
-    pub(super) fn notes_beside(&self, account: &Account) -> impl Iterator<Item = String> {
+    pub(super) fn notes_beside(&self, account: &Account) -> impl Iterator<Item = Note> {
         let is_covered = account.covers_all_hops();
-        let notes = self.notes.iter().filter(move |note| !(is_covered && is_hop_note(note)));
-        notes
-            .cloned()
-            .chain(account.uncounted_text().map(|text| format!("for subscribers, {text}")))
+        let notes =
+            self.notes.iter().filter(move |note| !(is_covered && matches!(note, Note::OnHops(_))));
+        notes.cloned().chain(
+            account.uncounted_text().map(|text| Note::Other(format!("for subscribers, {text}"))),
+        )
     }
 
     /// The number of the described breaches of these kinds.
@@ -293,7 +289,8 @@ mod tests {
         check(&[BreachKind::Lost, BreachKind::Lost], &lost, true, true);
         check(&[BreachKind::Lost, BreachKind::Forgot], &lost, false, true);
         check(&[BreachKind::Lost, BreachKind::Forgot], &[lost[0], BreachKind::Forgot], true, true);
-        let text = report(&[BreachKind::Lost]).expecting(&lost).text_within(None);
+        let text =
+            report(&[BreachKind::Lost]).expecting(&lost).text_within(&Account::default(), None);
         assert!(text.contains("  broken  1 delivery lost, as expected: 0 published"), "{text}");
         assert!(text.contains("\n  lost, as expected: so it was\n"), "{text}");
         assert_eq!(report(&[BreachKind::Lost]).more_breaches(), None);
@@ -308,7 +305,7 @@ mod tests {
             (report.ruling, report.kept, report.as_expected),
             (Ruling::Incomplete, false, true)
         );
-        let text = report.text_within(None);
+        let text = report.text_within(&Account::default(), None);
         assert!(text.starts_with("  incomplete  not every packet was seen: 0 published"), "{text}");
         assert_eq!(report.expectation(BreachKind::Lost), None);
     }

@@ -77,7 +77,7 @@ fn check(world: &World, cables: &[&str], others: &[Command], work: &[Command]) -
     for fault in faults {
         let mut world = after(&after(world, std::slice::from_ref(&fault)), work);
         let verdict = conclude(&mut world);
-        unfinished += usize::from(verdict.notes.iter().any(|note| note.contains("in flight")));
+        unfinished += usize::from(verdict.notes_text().contains("in flight"));
         let Some(breach) = verdict.breaches.first() else { continue };
         repair_and_judge(&mut world, &mut |_| true);
         if world.verdict().breaches.iter().all(|later| later.kind != breach.kind) {

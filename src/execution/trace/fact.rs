@@ -20,7 +20,7 @@ use twinboard_messaging::broker::acl::Acl;
 use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::mqtt::{ClientId, Filter, PacketId};
 
-use super::Endpoint;
+use super::{Endpoint, Note};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -257,7 +257,7 @@ pub struct Conclusion {
     /// Whether the cables were known to hold no packet.
     pub is_settled: bool,
     pub breaches: Vec<(BreachKind, String)>,
-    pub notes: Vec<String>,
+    pub notes: Vec<Note>,
 }
 
 impl SystemFacts {
@@ -333,7 +333,7 @@ impl SystemFacts {
         if broker.acts_as_mosquitto() {
             self.with_old_subscriptions.insert(board.clone());
         }
-        if let Some((_, most)) = broker.conf.origins.settings.core.work {
+        if let Some((_, most)) = broker.settings.work {
             self.computing.insert(board.clone(), most);
         }
         if settings.limits.queue_qos0_messages {

@@ -20,6 +20,7 @@ pub mod fact;
 pub mod fault_text;
 #[doc(hidden)]
 pub mod names;
+mod note;
 mod packet;
 mod secrets;
 mod sharing;
@@ -35,6 +36,7 @@ pub use entry::{Entry, EntryHandler};
 pub use entry_log::EntryLog;
 pub use event::Event;
 #[doc(hidden)]
+pub use note::Note;
 pub use packet::answers_text;
 pub use packet::{PacketEvent, payload_preview, remark};
 pub use twinboard_messaging::cable::PacketOutcome;

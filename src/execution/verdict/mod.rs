@@ -36,6 +36,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::trace::Note;
 pub use breach::Breach;
 #[doc(hidden)]
 pub use causes::{Cause, Diagnosis, RumqttdLimit};
@@ -45,7 +46,6 @@ pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
 pub(crate) use tracker::{Subscriptions, TrackedConnection, Tracker, Transition};
 
-use twinboard_configuration::compat::markers::{cause_note, hop_note};
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::Topic;
@@ -65,8 +65,7 @@ pub struct Verdict {
     pub counts: Counts,
     /// The broken promises, the most serious kind first.
     pub breaches: Vec<Breach>,
-    /// What may look like a breach but is none, as text.
-    pub notes: Vec<String>,
+    pub notes: Vec<Note>,
 }
 
 /// The result of a verdict or of a whole report.
@@ -133,6 +132,11 @@ impl Verdict {
         }
     }
 
+    /// All notes, one in each line.
+    pub fn notes_text(&self) -> String {
+        self.notes.iter().map(|note| format!("{note}\n")).collect()
+    }
+
     /// Whether all promises were kept and the trace is complete.
     pub fn is_kept(&self) -> bool {
         self.ruling() == Ruling::Kept
@@ -156,7 +160,7 @@ fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
     });
     if verdict.counts.under_way > 0 {
         let deliveries = count_with_verb(verdict.counts.under_way, "delivery");
-        verdict.notes.push(hop_note(format!(
+        verdict.notes.push(Note::OnHops(format!(
             "{deliveries} still in flight at the end; that does not count as a loss"
         )));
     }
@@ -221,13 +225,14 @@ fn judge_deliveries(
         verdict.add_breach(BreachKind::Lost, || breach::set_aside(ledger, message));
     }
     let diagnoses = ledger.diagnoses();
-    verdict.notes.extend(diagnoses.iter().map(cause_note));
+    verdict.notes.extend(diagnoses.iter().map(Note::cause));
     verdict.add_anomalies(ledger);
     verdict.add_protocol_violations(ledger, settled);
     for (reason, count) in dropped {
-        verdict
-            .notes
-            .push(hop_note(format!("{} dropped: {reason}", count_with_verb(count, "delivery"))));
+        verdict.notes.push(Note::OnHops(format!(
+            "{} dropped: {reason}",
+            count_with_verb(count, "delivery")
+        )));
     }
     verdict.add_notes(
         ledger,
@@ -357,8 +362,8 @@ impl Verdict {
         let note = |(count, noun, text): (u64, &str, &str)| {
             (count > 0).then(|| format!("{} {text}", count_with_verb(count, noun)))
         };
-        self.notes.extend(of_hops.into_iter().filter_map(note).map(hop_note));
-        self.notes.extend(others.into_iter().filter_map(note));
+        self.notes.extend(of_hops.into_iter().filter_map(note).map(Note::OnHops));
+        self.notes.extend(others.into_iter().filter_map(note).map(Note::Other));
     }
 
     /// Adds breaches that the ledger cannot find, such as those of [`disagreements`].

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use time::OffsetDateTime;
-use twinboard_configuration::compat::markers::cause_note;
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::WITH_JOURNAL;
 use twinboard_configuration::system::NodeName;
@@ -34,7 +33,7 @@ use crate::verdict::account::Account;
 use crate::verdict::journey::Journeys;
 use crate::verdict::ledger::Ledger;
 use crate::verdict::{
-    Breach, Cause, Diagnosis, RetainedTopics, Verdict, disagreements, judge, stale_retained,
+    Breach, Cause, Diagnosis, Note, RetainedTopics, Verdict, disagreements, judge, stale_retained,
 };
 use crate::world::history::History;
 use crate::world::observed::ObservedConnections;
@@ -273,19 +272,20 @@ impl WorldRecord {
         self.ledger.advance_time(snapshot.now);
         // What a cable holds has not arrived yet, but is not lost.
         let is_settled = snapshot.cables.iter().all(|cable| cable.held.is_empty());
-        let (breaches, mut notes) = self.compare(inspection, snapshot);
+        let (breaches, notes) = self.compare(inspection, snapshot);
+        let mut notes: Vec<_> = notes.into_iter().map(Note::Other).collect();
         let breaches =
             breaches.into_iter().map(|breach| (breach.kind, breach.description)).collect();
         let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
-        notes.extend(remarks.map(cause_note));
-        notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(cause_note));
+        notes.extend(remarks.map(Note::cause));
+        notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(Note::cause));
         // The snapshot's account may be older than its programs' numbers.
         if self.ledger.keeps_account() && !snapshot.unpublished_numbers(&self.account).is_empty() {
             let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
-            notes.extend(unpublished.iter().map(|numbers| cause_note(numbers.sentence())));
+            notes.extend(unpublished.iter().map(|numbers| Note::cause(numbers.sentence())));
         }
-        notes.extend(loss_text::notes(snapshot));
-        notes.extend(rumqttd_notes(&snapshot.system));
+        notes.extend(loss_text::notes(snapshot).into_iter().map(Note::Other));
+        notes.extend(rumqttd_notes(&snapshot.system).into_iter().map(Note::Other));
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }
 

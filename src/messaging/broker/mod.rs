@@ -53,13 +53,13 @@ pub use self::monitoring::{
     sys_values::is_reserved_topic,
     topics,
 };
+#[doc(hidden)]
+pub use self::settings::differences;
 pub use self::settings::differences::MosquittoVersion;
 pub use self::settings::transport::{self, Transport};
 pub use self::settings::{
     Address, Autosave, BridgeSettings, Cluster, Limits, Settings, Standby, is_loopback,
 };
-#[doc(hidden)]
-pub use self::settings::{CoreOptions, differences};
 pub use self::storage::durable::{self, Commit, MessageId, Record, StoredState};
 pub use self::storage::encode;
 
@@ -117,7 +117,6 @@ pub struct Broker {
     /// the first call of `take_state_changes`.
     state_changes: Option<Vec<StateChange>>,
     settings: Arc<Settings>,
-    options: CoreOptions,
     now: Duration,
     /// Outputs of the input that is being handled.
     outputs: Vec<Output>,

@@ -19,7 +19,7 @@ use super::routing::retained::RetainedMessage;
 use super::sessions::queue::Outgoing;
 use super::sessions::session::{Session, WILL_WAIT, Will};
 use super::settings::differences::Difference;
-use super::settings::{Autosave, CoreOptions, Settings, StartType};
+use super::settings::{Autosave, Settings, StartType};
 use super::storage::commit_buffer::CommitBuffer;
 use super::storage::durable::{MessageId, Record, SessionKind, Stage, StoredDelivery, StoredState};
 use super::storage::numbered::NumberedMessage;
@@ -42,18 +42,6 @@ impl Broker {
     /// jitter of bridges and for assigned client ids. Its bridges connect at the first input, for
     /// which [`Broker::deadline`] asks at once.
     pub fn new(now: Duration, settings: Settings, stored: &StoredState, seed: u64) -> Self {
-        Self::with_options(now, settings, CoreOptions::default(), stored, seed)
-    }
-
-    /// As [`Self::new`], with the options that `settings` lacks.
-    #[doc(hidden)]
-    pub fn with_options(
-        now: Duration,
-        settings: Settings,
-        options: CoreOptions,
-        stored: &StoredState,
-        seed: u64,
-    ) -> Self {
         let settings = Arc::new(with_known_nodes(settings, stored));
         let mut broker = Self {
             now,
@@ -69,7 +57,6 @@ impl Broker {
             presubscriptions: Presubscriptions::new(stored),
             random: Random(seed),
             settings,
-            options,
             ..Self::default()
         };
         broker.restore(stored);

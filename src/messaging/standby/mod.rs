@@ -43,8 +43,7 @@ pub use self::label::{is_routine, label};
 #[doc(hidden)]
 pub use self::observer::StateObserver;
 use crate::broker::{
-    BridgeNumber, Broker, Commit, ConnId, CoreOptions, Input, Output, Record, Settings, Status,
-    StoredState,
+    BridgeNumber, Broker, Commit, ConnId, Input, Output, Record, Settings, Status, StoredState,
 };
 use crate::mqtt::{ClientId, Packet};
 use pair::Pair;
@@ -77,25 +76,9 @@ pub enum Replica {
 impl Replica {
     /// See [`Broker::new`].
     pub fn new(now: Duration, settings: Settings, stored: StoredState, seed: u64) -> Self {
-        Self::with_options(now, settings, CoreOptions::default(), stored, seed)
-    }
-
-    /// See [`Broker::with_options`].
-    #[doc(hidden)]
-    pub fn with_options(
-        now: Duration,
-        settings: Settings,
-        core: CoreOptions,
-        stored: StoredState,
-        seed: u64,
-    ) -> Self {
         match settings.standby.clone() {
-            None => {
-                Self::Single(Box::new(Broker::with_options(now, settings, core, &stored, seed)))
-            }
-            Some(options) => {
-                Self::Pair(Box::new(Pair::new(now, settings, core, options, stored, seed)))
-            }
+            None => Self::Single(Box::new(Broker::new(now, settings, &stored, seed))),
+            Some(options) => Self::Pair(Box::new(Pair::new(now, settings, options, stored, seed))),
         }
     }
 

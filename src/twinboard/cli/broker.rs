@@ -119,8 +119,7 @@ fn open_store(conf: &Config, log: &mut Log) -> anyhow::Result<Persistence> {
 async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> {
     // Before it listens: a process that sees the open port may send a signal at once.
     let signals = Requests::install()?;
-    let text_hold =
-        if conf.origins.settings.holds_text_clients { TextHold::new(&conf.settings) } else { None };
+    let text_hold = if conf.holds_text_clients { TextHold::new(&conf.settings) } else { None };
     let (listeners, translators): (Vec<_>, Vec<_>) =
         open_listeners(args, &conf, text_hold.as_ref())?.into_iter().unzip();
     if args.port.is_some() && !conf.listeners.is_empty() {
@@ -152,9 +151,10 @@ async fn serve(args: &Broker, conf: Config, mut log: Log) -> anyhow::Result<()> 
         clock,
         route: Box::new(|_, _| None),
         on_event: Box::new(move |_, event, from| event_log.lock().event(&event, from)),
+        on_change: None,
+        text_hold,
     };
-    let handle = BrokerHandle::start_with(start, conf.origins.settings.core, text_hold, None)
-        .context("the broker cannot be started")?;
+    let handle = BrokerHandle::start(start).context("the broker cannot be started")?;
     let _membership = join_cluster(&conf, &handle, &log).await?;
     let save_time = || {
         if let Some(newest_time) = &newest_time
@@ -309,7 +309,7 @@ fn keep_listeners(started: &Config, reloaded: &mut Config) {
         }
     }
     reloaded.listeners.clone_from(&started.listeners);
-    reloaded.origins.settings.text_listeners.clone_from(&started.origins.settings.text_listeners);
+    reloaded.text_listeners.clone_from(&started.text_listeners);
 }
 
 /// The changed options that only a restart applies.
@@ -327,9 +327,11 @@ fn needs_restart(started: &Config, reloaded: &Config) -> Vec<&'static str> {
         ("persistence", old.persistence != new.persistence),
         ("persistence_location", store_path(started) != store_path(reloaded)),
         ("sys_interval", old.sys_interval != new.sys_interval),
+        ("protocol", started.text_listeners != reloaded.text_listeners),
+        ("hold_text_clients", started.holds_text_clients != reloaded.holds_text_clients),
+        ("work_ms", old.work != new.work),
     ];
-    let changed = differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option);
-    changed.chain(started.origins.settings.changed_options(&reloaded.origins.settings)).collect()
+    differs.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
 }
 
 /// Opens the listeners, each with the translator that it needs for TLS, WebSocket, HTTP or lines of
@@ -343,10 +345,10 @@ fn open_listeners(
         conf.listeners.iter().map(|listener| (listener.port, &listener.transport)).collect();
     let translators = Translator::with_text_listeners(
         &transports,
-        &conf.origins.settings.text_listeners,
+        &conf.text_listeners,
         text_hold,
         &conf.settings,
-        conf.origins.settings.is_disabled,
+        conf.is_disabled,
     );
     let translators = translators.map_err(|error| anyhow!("{}: {error}", conf.file))?;
     let listeners = conf.listeners.iter().zip(translators);

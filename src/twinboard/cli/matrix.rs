@@ -209,6 +209,5 @@ fn play_trial(
         return Ok(Err(why));
     }
     script_run.play(steps)?;
-    let (report, _) = script_run.report(name, &[], &[], SETTLE_TIME)?;
-    Ok(Ok(report))
+    Ok(Ok(script_run.report(name, &[], &[], SETTLE_TIME)?))
 }

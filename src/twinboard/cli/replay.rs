@@ -16,7 +16,7 @@ use time::UtcOffset;
 use twinboard_configuration::conf::text_file;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Command, System};
-use twinboard_execution::report::{Report, StepReport, Supplement};
+use twinboard_execution::report::{Report, StepReport};
 use twinboard_execution::run::explore::{Attempt, FalseClaims, repair_and_judge};
 use twinboard_execution::run::player::{ScriptTarget, VirtualTime, WaitFor};
 use twinboard_execution::run::spec::{ManualStep, RunSpec};
@@ -107,8 +107,7 @@ pub(super) fn play(
     let spinner = terminal::spinner();
     let mut run = RecordedRun { sim_run, trace_sink: trace_sink.clone(), long_run, spinner };
     let report = if spec.steps.is_some() {
-        let report = run.play_schedule(spec);
-        (report, Supplement::of(&run.sim_run.world_mut().snapshot()))
+        run.play_schedule(spec)
     } else {
         let Ok(report) = run.play_script(system, &spec.manual_steps, not_done);
         report
@@ -163,7 +162,7 @@ impl RecordedRun {
         system: &System,
         manual_steps: &[ManualStep],
         not_done: NotDone,
-    ) -> Result<(Report, Supplement), Infallible> {
+    ) -> Result<Report, Infallible> {
         let spinner = Some(self.spinner.clone());
         let mut script_run = ScriptRun::begin(self, spinner)?;
         script_run.not_done = not_done;
@@ -221,10 +220,8 @@ impl RecordedRun {
         let mut steps: Vec<_> = spec.steps.iter().flatten().cloned().chain(manual_steps).collect();
         steps.sort_by_key(|step| step.at);
         let verdict = claims.add_to(world.verdict());
-        attempt_report(
-            world.system(),
-            &Attempt { seed: spec.seed, steps, verdict, unsettled, packets, lasted },
-        )
+        let attempt = Attempt { seed: spec.seed, steps, verdict, unsettled, packets, lasted };
+        attempt_report(&self.sim_run.world_mut().snapshot(), &attempt)
     }
 
     fn record_entries(&mut self) {

@@ -17,7 +17,7 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::System;
 use twinboard_execution::engine::mosquitto_conf::{Replacements, derive_conf};
 use twinboard_execution::engine::{free_ports, mosquitto};
-use twinboard_execution::report::{Report, Supplement};
+use twinboard_execution::report::Report;
 use twinboard_execution::world::live::data::last_use::LastUse;
 use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_messaging::text::visible;
@@ -103,7 +103,7 @@ fn play_script(
     system: &System,
     shows_ports: bool,
     by_hand: Option<StepInput>,
-) -> anyhow::Result<(Report, Supplement)> {
+) -> anyhow::Result<Report> {
     let spinner = if by_hand.is_some() { ProgressBar::hidden() } else { terminal::spinner() };
     let mut script_run = ScriptRun::begin(target, Some(spinner))?;
     if let Some(why) = script_run.player.start_error() {

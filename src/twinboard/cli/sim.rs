@@ -21,6 +21,7 @@ use twinboard_execution::run::explore::search::{Options, Search, SearchReport};
 use twinboard_execution::run::explore::{Attempt, shrink};
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::verdict::Verdict;
+use twinboard_execution::verdict::account::Account;
 use twinboard_execution::world::sim::World;
 
 use super::data::DataRoot;
@@ -309,7 +310,10 @@ fn print_verdict(system: &System, verdict: &Verdict, unsettled: Option<&str>) {
         outln!("After all faults were repaired, the system is still busy: {reason}");
     }
     let verdict = VerdictReport::from(verdict).expecting(&system.breaches);
-    output::out_lines(format_args!("\n{}\n", verdict.text_within(terminal::width())));
+    output::out_lines(format_args!(
+        "\n{}\n",
+        verdict.text_within(&Account::default(), terminal::width())
+    ));
 }
 
 fn print_summary(report: &SearchReport, elapsed: Duration) {

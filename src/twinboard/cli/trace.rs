@@ -130,11 +130,7 @@ impl Trace {
                 if let Some(painter) = &mut painter {
                     out.write_all(painter.draw(&entry).as_bytes())?;
                 } else if prints_lines {
-                    writeln!(
-                        out,
-                        "{}",
-                        report::entry_text::text_with(&entry, &wall_clock, offset)
-                    )?;
+                    writeln!(out, "{}", report::entry_text::text(&entry, &wall_clock, offset))?;
                 }
             }
         }
@@ -180,7 +176,7 @@ impl Trace {
         }
         let Some(verdict) = verdict else { return Ok(ExitCode::SUCCESS) };
         let account = ledger.final_account();
-        out.write_all(verdict.text_with(&account, terminal::width()).as_bytes())?;
+        out.write_all(verdict.text_within(&account, terminal::width()).as_bytes())?;
         Ok(exit_code(verdict.ruling))
     }
 

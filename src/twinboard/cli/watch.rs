@@ -13,7 +13,6 @@ use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use crossbeam_channel::{Receiver, bounded, never, select};
 use time::UtcOffset;
-use twinboard_configuration::compat::markers::cause_note;
 use twinboard_configuration::conf::mosquitto::address;
 use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
 use twinboard_execution::report::format::{Format as _, WithoutSecrets};
@@ -23,6 +22,7 @@ use twinboard_execution::report::{VerdictReport, entry_text};
 use twinboard_execution::trace::Entry;
 use twinboard_execution::trace::fact::{Conclusion, Fact};
 use twinboard_execution::trace::wall_clock::WallClock;
+use twinboard_execution::verdict::Note;
 use twinboard_execution::verdict::ledger::Ledger;
 use twinboard_execution::verdict::{is_quiet, judge};
 use twinboard_execution::world::watch::WatchedBrokers;
@@ -265,12 +265,12 @@ impl Watcher {
                 "{under_way} deliveries were still in flight when `watch` ended; they do not \
                  count as lost"
             );
-            report.notes.push(note);
+            report.notes.push(Note::Other(note));
         }
-        report.notes.extend(self.watched.unreachable.values().map(cause_note));
+        report.notes.extend(self.watched.unreachable.values().map(Note::cause));
         self.trace_sink.finish();
         self.watched.stop();
-        let text = report.text_with(&self.ledger.final_account(), terminal::width());
+        let text = report.text_within(&self.ledger.final_account(), terminal::width());
         self.printer.verdict(&text, &mut self.out).map_err(output_closed)?;
         Ok(exit_code(report.ruling))
     }
@@ -311,7 +311,7 @@ impl EntryPrinter {
         match self {
             Self::Text(_) if entry.event.is_fact() => Ok(()),
             Self::Text(offset) => {
-                writeln!(out, "{}", entry_text::text_with(entry, wall_clock, *offset))
+                writeln!(out, "{}", entry_text::text(entry, wall_clock, *offset))
             }
             Self::Ladder(ladder) => out.write_all(ladder.add_entry(entry).as_bytes()),
             Self::Json(trace) => trace.entry(entry, out),

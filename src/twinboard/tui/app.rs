@@ -290,7 +290,7 @@ impl App {
     fn show_verdict(&mut self) {
         let (snapshot, reason) = self.timeline.after_repairs();
         let mut text =
-            VerdictReport::from(&*snapshot.verdict).text_with(&snapshot.lab.account, None);
+            VerdictReport::from(&*snapshot.verdict).text_within(&snapshot.lab.account, None);
         if let Some(reason) = reason {
             text = format!("the system is still busy: {reason}\n{text}");
         }

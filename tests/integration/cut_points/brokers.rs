@@ -9,6 +9,7 @@ use twinboard::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 use twinboard::report::VerdictReport;
 use twinboard::verdict::judge;
 use twinboard::world::sim::{NodeNumber, Sim};
+use twinboard_execution::verdict::account::Account;
 
 pub const ONE: NodeNumber = NodeNumber(0);
 pub const TWO: NodeNumber = NodeNumber(1);
@@ -65,7 +66,7 @@ pub fn expect_no_breach(sim: &Sim, context: &str) {
 pub fn expect_only(sim: &Sim, context: &str, allowed: &[BreachKind]) {
     let verdict = judge(sim.ledger().expect("the simulation is watched"), true);
     let other = verdict.breaches.iter().any(|breach| !allowed.contains(&breach.kind));
-    let text = || VerdictReport::from(&verdict).text_within(None);
+    let text = || VerdictReport::from(&verdict).text_within(&Account::default(), None);
     assert!(!other && verdict.counts.waiting == 0, "{context}:\n{}", text());
 }
 

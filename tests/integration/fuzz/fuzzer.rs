@@ -12,6 +12,7 @@ use twinboard::report::VerdictReport;
 use twinboard::verdict::judge;
 use twinboard::world::sim::client::Client;
 use twinboard::world::sim::{ClientNumber, NodeNumber, RawClientNumber, Sim};
+use twinboard_execution::verdict::account::Account;
 
 use super::packets;
 use super::random::Random;
@@ -305,7 +306,7 @@ impl Fuzzer {
         let ledger = self.sim.ledger().expect("the simulation is watched");
         let verdict = judge(ledger, false);
         let report = VerdictReport::from(&verdict);
-        assert!(report.kept, "{}", report.text_within(None));
+        assert!(report.kept, "{}", report.text_within(&Account::default(), None));
     }
 
     /// Stored data is within the limits, and unused message bodies are deleted.

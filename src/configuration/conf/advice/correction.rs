@@ -3,14 +3,12 @@
 //! A line that is misspelled or misread has no place in the parsed settings, so its correction
 //! cannot be simulated there. `check` applies the edits to the text, and reads the files again.
 
-use std::collections::BTreeMap;
-
 use crate::conf::Mistake;
 use crate::conf::mosquitto::Config;
 
 /// What happens to a line.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Action {
+pub enum Action {
     Write(String),
     /// The option gets this name, and keeps its value, which may be a secret.
     Rename(&'static str),
@@ -21,8 +19,10 @@ pub(crate) enum Action {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Correction {
-    /// Each with a line number of its [`Config`]. Empty if the user must choose what to write.
+pub struct Correction {
+    /// The main file of its [`Config`]. [`Config::advise`] sets it.
+    pub conf_file: String,
+    /// Each with a line number of that `Config`. Empty if the user must choose what to write.
     pub actions: Vec<(usize, Action)>,
     /// The advice. If it offers alternatives, `actions` carry out the first one.
     pub words: String,
@@ -30,12 +30,12 @@ pub(crate) struct Correction {
 
 impl Correction {
     pub(crate) fn new(line: usize, action: Action, words: impl Into<String>) -> Self {
-        Self { actions: vec![(line, action)], words: words.into() }
+        Self { actions: vec![(line, action)], ..Self::by_hand(words) }
     }
 
     /// Advice that needs a path, a name or a decision of the user.
     pub(crate) fn by_hand(words: impl Into<String>) -> Self {
-        Self { actions: Vec::new(), words: words.into() }
+        Self { conf_file: String::new(), actions: Vec::new(), words: words.into() }
     }
 
     pub(crate) fn write(line: usize, text: &str) -> Self {
@@ -67,24 +67,11 @@ impl Correction {
     }
 }
 
-/// The corrections of a broker's mistakes, by file, line and help. [`Mistake`] is a released type,
-/// and cannot get a field for them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Corrections(BTreeMap<(String, usize, String), Correction>);
-
-impl Corrections {
-    pub(crate) fn of(&self, mistake: &Mistake) -> Option<&Correction> {
-        self.0.get(&(mistake.file.clone(), mistake.line?, mistake.help.clone()?))
-    }
-}
-
 impl Config {
-    /// Keeps the correction of a mistake in this line, and returns the help for that mistake.
-    pub(crate) fn advise(&mut self, line: usize, correction: Correction) -> String {
-        let (file, line) = self.at(line);
-        let help = correction.words.clone();
-        let key = (file.to_owned(), line, help.clone());
-        self.origins.advice.corrections.0.insert(key, correction);
-        help
+    /// Gives a mistake of this configuration its correction, whose words become the help.
+    pub(crate) fn advise(&self, mistake: Mistake, correction: Correction) -> Mistake {
+        let help = Some(correction.words.clone());
+        let correction = Correction { conf_file: self.file.clone(), ..correction };
+        Mistake { help, correction: Some(Box::new(correction)), ..mistake }
     }
 }

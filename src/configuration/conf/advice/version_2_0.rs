@@ -61,6 +61,7 @@ pub(crate) fn accept_unit(line: &Line<'_>, mistake: &mut Mistake) {
         && let Some(number) = number_in_2_0(line)
     {
         mistake.kind = MistakeKind::Misleading;
+        mistake.refused_by = None;
         mistake.message = format!("mosquitto 2.0 reads this value as {number}, and 2.1 refuses it");
         mistake.help = Some("write the number with decimal digits only".to_owned());
     }
@@ -72,7 +73,7 @@ fn for_anonymous_clients(line: usize, conf: &Config) -> Correction {
     let value = is_open(&ports[0]);
     let words = "rename this option to `allow_anonymous`";
     let rename = Correction::new(line, Action::Rename("allow_anonymous"), words);
-    if conf.origins.access.per_listener.is_some() {
+    if conf.access_sources.per_listener.is_some() {
         Correction::by_hand(format!("{words}, and keep no other one for its listener"))
     } else if ports.iter().all(|port| is_open(port) == value) {
         let Some(&other) = conf.lines.options.get("allow_anonymous") else { return rename };

@@ -24,7 +24,6 @@ use super::DEFAULT_PORT;
 use super::line::Line;
 use super::listener::TcpListenerRef;
 use super::reader::ConfReader;
-use crate::compat::markers::unreadable;
 use crate::conf::advice::allow::allowed_lines;
 use crate::conf::characters::first_odd;
 use crate::conf::error::{Mistake, MistakeKind};
@@ -83,7 +82,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> bool {
             section.listener_anonymous = Some(Anonymous { is_allowed: line.flag(), line: *line });
         }
         "per_listener_settings" if line.flag() => {
-            reader.config.origins.access.per_listener = Some(line.number);
+            reader.config.access_sources.per_listener = Some(line.number);
         }
         // `Order` keeps track of the value, because it decides to which sections lines belong.
         "per_listener_settings" => {}
@@ -105,7 +104,7 @@ fn read_file<T>(
     let text = match reader.others.text(path) {
         Ok(text) => text,
         Err(why) => {
-            let mistake = Mistake::new(unreadable(format_args!("`{path}`"), why)).with_help(help);
+            let mistake = Mistake::unreadable(format_args!("`{path}`"), why).with_help(help);
             reader.reject_unless_for_mosquitto(
                 reader.mistake(line, mistake.with_cause(first_odd(line.text))),
             );
@@ -114,16 +113,16 @@ fn read_file<T>(
     };
     let (parsed, found) = parse(&text);
     let file = reader.others.shown(path);
-    reader.config.origins.access.files.insert(file.clone());
+    reader.config.access_sources.files.insert(file.clone());
     // Older versions skip a wrong line of a password file, and start.
     let skips_wrong_lines = line.name() == "password_file" && reader.config.is_before_2_1();
-    reader.config.origins.advice.allowed.extend(allowed_lines(&file, &text));
+    reader.config.advice.allowed.extend(allowed_lines(&file, &text));
     for mistake in found.into_iter().map(|mistake| Mistake { file: file.clone(), ..mistake }) {
         if mistake.kind == MistakeKind::Invalid {
             reader.reject_unless_for_mosquitto(mistake);
         } else if mistake.kind == MistakeKind::Refused && skips_wrong_lines {
-            let message = mistake.cause().to_owned();
-            reader.config.notes.push(Mistake { message, kind: MistakeKind::Misleading, ..mistake });
+            let kind = MistakeKind::Misleading;
+            reader.config.notes.push(Mistake { kind, refused_by: None, ..mistake });
         } else {
             reader.config.notes.push(mistake);
         }
@@ -233,7 +232,7 @@ fn shared_rules(
     if overrides.iter().any(Option::is_some) {
         for (listener, anonymous) in listeners.iter().zip(&overrides) {
             if let Some(anonymous) = anonymous {
-                reader.config.origins.access.logins.insert(listener.line, anonymous.line.number);
+                reader.config.access_sources.logins.insert(listener.line, anonymous.line.number);
             }
             let access = Access { allow_anonymous: is_open(anonymous), ..common.clone() };
             add_port(reader, &mut by_port, listener, access);
@@ -344,7 +343,7 @@ impl AccessSection<'_> {
         if let Some(login_line) = login_line {
             // 0 stands for a missing `listener` line.
             for listener in listeners.iter().chain(&[0]) {
-                reader.config.origins.access.logins.insert(*listener, login_line.number);
+                reader.config.access_sources.logins.insert(*listener, login_line.number);
             }
         }
         let (by_certificate, mut by_password): (Vec<usize>, Vec<usize>) =

@@ -102,8 +102,8 @@ fn check_port_after_space(reader: &mut ConfReader<'_>, line: &Line<'_>) {
     }
     if let Some(what) = what {
         let correction = Correction::write(line.number, &format!("address {}", meant.join(" ")));
-        let help = reader.config.advise(line.number, correction);
-        reader.remarks.push(Mistake::misleading(what, help));
+        let remark = Mistake::new(what).with_kind(MistakeKind::Misleading);
+        reader.remarks.push(reader.config.advise(remark, correction));
     }
 }
 
@@ -410,8 +410,11 @@ impl BridgeSection<'_> {
             } else {
                 Correction::write(line.number, "bridge_protocol_version mqttv311")
             };
-            let help = reader.config.advise(line.number, correction);
-            reader.config.notes.push(reader.mistake(&line, Mistake::misleading(what, help)));
+            let remark = Mistake::new(what).with_kind(MistakeKind::Misleading);
+            reader
+                .config
+                .notes
+                .push(reader.mistake(&line, reader.config.advise(remark, correction)));
         }
     }
 }

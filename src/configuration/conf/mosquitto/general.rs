@@ -21,7 +21,7 @@ const MAX_WORK_MS: u64 = 60_000;
 /// Reads the line if it is an option of the whole broker.
 pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<bool, Mistake> {
     if line.option == "max_keepalive" {
-        reader.config.origins.advice.has_short_max_keepalive = line.number::<u16>() < 10;
+        reader.config.advice.has_short_max_keepalive = line.number::<u16>() < 10;
     }
     Ok(read_limit_option(&mut reader.config.settings.limits, line)
         || read_broker_option(reader, line)?
@@ -141,7 +141,7 @@ fn read_broker_option(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bo
         "work_ms" if reader.for_mosquitto => {
             reader.add_mistake(line, not_for_mosquitto(line.option));
         }
-        "work_ms" => reader.config.origins.settings.core.work = work_time(line)?,
+        "work_ms" => reader.config.settings.work = work_time(line)?,
         "set_tcp_nodelay" => reader.config.set_tcp_nodelay = line.flag(),
         "global_max_connections" => reader.global_max_connections = line.limit(),
         _ => return Ok(false),

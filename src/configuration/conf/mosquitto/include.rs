@@ -13,10 +13,10 @@ use std::path::{Path, PathBuf};
 use super::line::Line;
 use super::origins::Origins;
 use super::value::{Kind, surplus_text_remark};
-use crate::compat::markers::unreadable;
-use crate::conf::advice::allow::allowed_lines;
+use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::characters::{MARK, first_odd};
 use crate::conf::error::Mistake;
+use crate::conf::site::Image;
 use crate::conf::{text_file, vernemq};
 
 /// Reads the files that a conf file names.
@@ -184,11 +184,25 @@ pub(crate) struct Joined {
     pub included: Vec<(String, String)>,
     pub text: String,
     pub origins: Origins,
+    /// What the comments in these files allow.
+    pub allowed: Vec<AllowedLine>,
+    /// The `include_dir` lines whose files cannot be read.
+    pub unread_includes: Vec<usize>,
+    /// The mosquitto that will read the text, if its container's image tells that.
+    pub image: Option<Image>,
     /// Files that cannot be read, with lines of the joined text.
     pub mistakes: Vec<Mistake>,
 }
 
 impl Joined {
+    /// Makes messages about any line of the file `main` point to `line`.
+    pub(crate) fn place_all(&mut self, main: &str, line: usize) {
+        for allowed in self.allowed.iter_mut().filter(|allowed| allowed.file == main) {
+            allowed.line = line;
+        }
+        self.origins.place_all(line);
+    }
+
     /// A text that was translated from another format. Each line comes with its number in `file`.
     fn of_lines(file: &str, lines: &[(usize, String)]) -> Self {
         let mut origins = Origins::default();
@@ -202,11 +216,11 @@ impl Joined {
 pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
     if let Some(lines) = vernemq::as_conf(text) {
         let mut joined = Joined::of_lines(file, &lines);
-        joined.origins.advice.allowed = allowed_lines(file, text);
+        joined.allowed = allowed_lines(file, text);
         return joined;
     }
     let mut joined = Joined { text: text.to_owned(), ..Joined::default() };
-    joined.origins.advice.allowed = allowed_lines(file, text);
+    joined.allowed = allowed_lines(file, text);
     if !super::parse_lines(text).any(|line| line.option == "include_dir") {
         return joined;
     }
@@ -231,12 +245,12 @@ pub(crate) fn join(file: &str, text: &str, others: &dyn OtherFiles) -> Joined {
                     let shown = others.shown(&name);
                     joined.origins.begin_part(lines.len() + 1, &shown, 1);
                     lines.extend(text.split('\n').map(str::to_owned));
-                    joined.origins.advice.allowed.extend(allowed_lines(&shown, &text));
+                    joined.allowed.extend(allowed_lines(&shown, &text));
                     joined.included.push((name, text));
                 }
             }
             Err(mistake) => {
-                joined.origins.unread.includes.push(line.number);
+                joined.unread_includes.push(line.number);
                 joined.mistakes.push(line.mistake(file, mistake.with_cause(first_odd(line.text))));
             }
         }
@@ -253,7 +267,7 @@ fn read_included(
 ) -> Result<Vec<(String, String)>, Mistake> {
     let folder = Kind::Words("a folder").read(line, line.text, &mut Vec::new())?;
     let mut names = others.names_in(folder).map_err(|why| {
-        Mistake::new(unreadable(format_args!("the folder `{folder}`"), why))
+        Mistake::unreadable(format_args!("the folder `{folder}`"), why)
             .with_help("create the folder, or remove this line if the broker needs nothing there")
     })?;
     names.retain(|name| Path::new(name).extension().is_some_and(|end| end == "conf"));
@@ -261,7 +275,7 @@ fn read_included(
     let read = |name: String| {
         let path = format!("{}/{name}", folder.trim_end_matches('/'));
         let text = others.text(&path).map_err(|why| {
-            Mistake::new(unreadable(format_args!("`{path}`"), why))
+            Mistake::unreadable(format_args!("`{path}`"), why)
                 .with_help("check that the file can be read as text in UTF-8, or remove it")
         });
         Ok((path, text?))

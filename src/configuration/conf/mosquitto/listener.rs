@@ -337,7 +337,7 @@ impl Listeners {
                 Some(index) => {
                     let listener = &mut self.found[index];
                     if let Some(line) = options.half_certificate() {
-                        reader.config.origins.access.half_certificates.insert(listener.line, line);
+                        reader.config.access_sources.half_certificates.insert(listener.line, line);
                     }
                     let (transport, mistake) = options.listener();
                     listener.transport = transport;
@@ -446,7 +446,7 @@ impl Listeners {
         }
         let indexes =
             (0..self.found.len()).filter(|index| text_listeners.contains(&self.found[*index].line));
-        reader.config.origins.settings.text_listeners = indexes.collect();
+        reader.config.text_listeners = indexes.collect();
         reader.config.listeners = self.found;
     }
 
@@ -460,7 +460,7 @@ impl Listeners {
             if interface.is_some_and(|(line, _)| LOOPBACK_INTERFACES.contains(&line.value))
                 && (!is_websocket || reader.config.image() == Some(Image::V2_1))
             {
-                reader.config.origins.access.on_loopback_interface.insert(listener.line);
+                reader.config.access_sources.on_loopback_interface.insert(listener.line);
             }
             let Some(address) = listener.bind_address.as_deref() else { continue };
             let is_accepted = is_websocket && reader.config.is_before_2_1();
@@ -488,7 +488,7 @@ impl Listeners {
                 && address.starts_with("127.")
                 && domain.is_none_or(|(line, _)| line.value != "ipv4")
             {
-                reader.config.origins.access.doubtful_addresses.insert(listener.line);
+                reader.config.access_sources.doubtful_addresses.insert(listener.line);
             }
         }
     }

@@ -160,18 +160,15 @@ pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>) -> Result<bool,
         return Ok(is_known);
     }
     let file = line.value.strip_prefix("file ").map(str::trim);
-    let file_line = &mut reader.config.origins.advice.log_file_line;
+    let file_line = &mut reader.config.advice.log_file_line;
     let had_file = file.is_some() && file_line.replace(line.number).is_some();
     let remark = match file {
         Some(_) if had_file => {
             Some(Mistake::refused("`log_dest file` is given twice", "keep one of the two lines"))
         }
         Some(path) => quotes_or_comment_remark(path).or_else(|| {
-            let what = named_files::problem(reader.others, Content::OutputFile, path)?;
-            Some(Mistake::misleading(
-                format!("{what}, so there is no log"),
-                named_files::CREATE_FOLDER,
-            ))
+            let problem = named_files::problem(reader.others, Content::OutputFile, path)?;
+            Some(problem.so("there is no log", named_files::CREATE_FOLDER))
         }),
         None => extra_word_remark(line.words().nth(1)),
     };

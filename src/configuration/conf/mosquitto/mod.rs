@@ -25,6 +25,7 @@ pub(crate) mod access;
 pub(crate) mod address;
 mod bridge;
 mod cluster;
+mod context;
 mod document;
 mod general;
 pub(crate) mod include;
@@ -36,7 +37,8 @@ pub(crate) mod named_files;
 #[doc(hidden)]
 pub mod options;
 mod order;
-pub(crate) mod origins;
+mod origins;
+pub(crate) mod outside;
 mod plugin;
 mod reader;
 mod service;
@@ -48,6 +50,7 @@ pub(crate) mod value;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -66,6 +69,10 @@ pub use line_numbers::LineNumbers;
 pub use log::LogOptions;
 pub use options::{is_bridge_option, is_new_in_2_1, is_own_option};
 pub use origins::Origins;
+
+use self::context::{AccessSources, Advice, Deployment, Programs, Unread};
+use self::outside::Outside;
+use self::plugin::Plugin;
 pub(crate) use reader::{read_for, read_with};
 pub(crate) use service::BECAUSE;
 #[doc(hidden)]
@@ -82,7 +89,6 @@ use super::engine::Engine;
 use super::error::{ConfError, Mistake, MistakeKind};
 use super::site::{Image, Site, Source};
 use super::{cluster_toml, text_file};
-use crate::compat::markers::unreadable;
 
 const SYS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -134,6 +140,13 @@ pub struct Config {
     /// In the order of the file. If it is empty, the broker listens on loopback only, on port 1883
     /// or the port that the command line names.
     pub listeners: Vec<Listener>,
+    /// The listeners with `protocol text`, by their indexes.
+    pub text_listeners: BTreeSet<usize>,
+    /// `hold_text_clients`: whether their clients can connect while the broker is a standby.
+    pub holds_text_clients: bool,
+    /// `MQTT_BROKER_ENABLED=false`, which no reload can change.
+    pub is_disabled: bool,
+    pub plugins: Vec<Plugin>,
     pub settings: Settings,
     /// Set if the broker is a node of a cluster.
     pub discovery: Option<Discovery>,
@@ -152,6 +165,12 @@ pub struct Config {
     pub notes: Vec<Mistake>,
     /// See [`Self::check_start`].
     pub start_refusals: Vec<StartRefusal>,
+    pub access_sources: AccessSources,
+    pub deployment: Deployment,
+    pub(crate) unread: Unread,
+    pub(crate) outside: Outside,
+    pub(crate) advice: Advice,
+    pub(crate) programs: Programs,
 }
 
 impl Default for Config {
@@ -159,6 +178,10 @@ impl Default for Config {
         Self {
             file: String::new(),
             listeners: Vec::new(),
+            text_listeners: BTreeSet::new(),
+            holds_text_clients: false,
+            is_disabled: false,
+            plugins: Vec::new(),
             settings: Settings { sys_interval: SYS_INTERVAL, ..Settings::default() },
             discovery: None,
             persistence_location: None,
@@ -169,6 +192,12 @@ impl Default for Config {
             origins: Origins::default(),
             notes: Vec::new(),
             start_refusals: Vec::new(),
+            access_sources: AccessSources::default(),
+            deployment: Deployment::default(),
+            unread: Unread::default(),
+            outside: Outside::default(),
+            advice: Advice::default(),
+            programs: Programs::default(),
         }
     }
 }
@@ -191,7 +220,7 @@ impl Config {
     /// Where the user's real broker runs; none for the broker of a scenario.
     #[doc(hidden)]
     pub fn site(&self) -> Option<&Site> {
-        self.origins.deployment.site.as_deref()
+        self.deployment.site.as_deref()
     }
 
     /// Whether the main config file of the real broker is not among the user's files, so that its
@@ -207,14 +236,14 @@ impl Config {
         has_unread_line
             || self.has_unseen_main_file()
             || self.may_include_unseen_files()
-            || self.origins.unread.options.iter().any(|(_, option)| option.starts_with("listener."))
+            || self.unread.options.iter().any(|(_, option)| option.starts_with("listener."))
     }
 
     /// Whether an `include_dir` could not be read, or was read outside the user's folder. A scenario
     /// runs on this computer, so it gets the files that were read.
     pub(crate) fn may_include_unseen_files(&self) -> bool {
-        !self.origins.unread.includes.is_empty()
-            || self.site().is_some() && self.origins.outside.include_dir.is_some()
+        !self.unread.includes.is_empty()
+            || self.site().is_some() && self.outside.include_dir.is_some()
     }
 
     /// The names of the main file and the included files. A name may occur more than once.
@@ -235,7 +264,7 @@ impl Config {
     /// The version of mosquitto in the broker's container; none if there is no container, or its
     /// image is not mosquitto's.
     pub(crate) fn image(&self) -> Option<Image> {
-        self.origins.deployment.image
+        self.deployment.image
     }
 
     pub(crate) fn is_before_2_1(&self) -> bool {
@@ -259,7 +288,7 @@ impl Config {
         let mut options = self.lines.options.keys().chain(of_bridges);
         // `like_mosquitto` does not count: who writes it wants an answer about mosquitto.
         options.any(|option| is_own_option(option) && *option != "like_mosquitto")
-            || !self.origins.settings.text_listeners.is_empty()
+            || !self.text_listeners.is_empty()
     }
 
     pub fn listens_on(&self, port: u16) -> bool {
@@ -277,8 +306,7 @@ impl Config {
     /// The listeners that expect MQTT or HTTP, not lines of text.
     pub(crate) fn listeners_without_text(&self) -> impl Iterator<Item = &Listener> {
         let all = self.listeners.iter().enumerate();
-        all.filter(|(index, _)| !self.origins.settings.text_listeners.contains(index))
-            .map(|(_, listener)| listener)
+        all.filter(|(index, _)| !self.text_listeners.contains(index)).map(|(_, listener)| listener)
     }
 
     /// Replaces the paths of certificates and keys by those of this machine.
@@ -337,8 +365,11 @@ impl Config {
         for mistake in mistakes.iter_mut().chain(&mut config.notes).chain(refusals) {
             mistake.line = None;
         }
-        let labelled =
-            |note: Mistake| Mistake { message: format!("warning: {}", note.message), ..note };
+        let labelled = |note: Mistake| Mistake {
+            message: format!("warning: {}", note.sentence()),
+            refused_by: None,
+            ..note
+        };
         config.notes.extend(warnings.into_iter().map(labelled));
         if mistakes.is_empty() { Ok(config) } else { Err(ConfError { mistakes }) }
     }
@@ -350,8 +381,9 @@ impl Config {
 /// When the file cannot be read.
 pub fn read_text(path: &Path) -> Result<(String, String), Mistake> {
     let name = with_slashes(path);
-    let text = text_file::read(path)
-        .map_err(|why| Mistake::of_file(&name, unreadable("the file", why), text_file::HELP))?;
+    let text = text_file::read(path).map_err(|why| {
+        Mistake::unreadable("the file", why).in_file(&name).with_help(text_file::HELP)
+    })?;
     Ok((name, text))
 }
 

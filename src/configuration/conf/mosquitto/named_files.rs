@@ -10,7 +10,6 @@ use super::line::Line;
 use super::options::{ConfOption, Section};
 use super::reader::ConfReader;
 use super::value::{Content, Kind};
-use crate::compat::markers::unreadable;
 use crate::conf::characters::first_odd;
 use crate::conf::error::Mistake;
 
@@ -80,23 +79,19 @@ pub(super) fn file_remark(
     if path.is_empty() {
         return None;
     }
-    let what = problem(others, content, path)?;
+    let problem = problem(others, content, path)?;
     let help = "correct the path, or put the right file there";
     Some(match content {
-        _ if option.section == Section::Bridge => {
-            Mistake::misleading(format!("{what}, so the bridge never connects"), help)
-        }
-        Content::Folder => Mistake::misleading(format!("{what}, so it accepts no client"), help),
-        Content::OutputFolder => {
-            Mistake::misleading(format!("{what}, so mosquitto saves nothing"), CREATE_FOLDER)
-        }
-        Content::OutputFile => Mistake::refused(what, CREATE_FOLDER),
-        _ => Mistake::refused(what, help),
+        _ if option.section == Section::Bridge => problem.so("the bridge never connects", help),
+        Content::Folder => problem.so("it accepts no client", help),
+        Content::OutputFolder => problem.so("mosquitto saves nothing", CREATE_FOLDER),
+        Content::OutputFile => problem.with_help(CREATE_FOLDER).only_in_mosquitto(),
+        _ => problem.with_help(help).only_in_mosquitto(),
     })
 }
 
 /// Why `path` cannot serve as this kind of content; none if nothing is known to be wrong.
-pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> Option<String> {
+pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> Option<Mistake> {
     let path =
         if content == Content::OutputFile { Path::new(path).parent()?.to_str()? } else { path };
     let is_output = matches!(content, Content::OutputFile | Content::OutputFolder);
@@ -112,7 +107,7 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
         return None;
     }
     if let Err(why) = others.check(path) {
-        return Some(unreadable(format_args!("`{path}`"), why));
+        return Some(Mistake::unreadable(format_args!("`{path}`"), why));
     }
     let (label, name) = match content {
         Content::Certificates => ("CERTIFICATE-----", "certificate"),
@@ -125,19 +120,23 @@ pub(crate) fn problem(others: &dyn OtherFiles, content: Content, path: &str) -> 
             if others.names_in(path).ok()?.iter().any(is_hashed) {
                 return None;
             }
-            return Some(format!(
+            return Some(Mistake::new(format!(
                 "the folder `{path}` has no certificate with the file name that `openssl rehash` \
                  gives it"
-            ));
+            )));
         }
         Content::Other | Content::OutputFile | Content::OutputFolder => return None,
     };
     let text = others.lossy_text(path)?;
     if content == Content::Key && text.contains("ENCRYPTED") {
-        return Some(format!(
+        return Some(Mistake::new(format!(
             "the key in `{path}` is protected by a password, which mosquitto cannot ask for when \
              it runs as a service"
-        ));
+        )));
     }
-    if text.contains(label) { None } else { Some(format!("`{path}` has no {name} in PEM format")) }
+    if text.contains(label) {
+        None
+    } else {
+        Some(Mistake::new(format!("`{path}` has no {name} in PEM format")))
+    }
 }

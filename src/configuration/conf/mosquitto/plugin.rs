@@ -51,18 +51,18 @@ impl Plugin {
 impl Config {
     /// The line of the first plugin that may decide who can connect.
     pub(super) fn security_plugin_line(&self) -> Option<usize> {
-        Some(self.origins.settings.plugins.iter().find(|plugin| !plugin.is_harmless())?.line)
+        Some(self.plugins.iter().find(|plugin| !plugin.is_harmless())?.line)
     }
 
     /// The line of a plugin that is made to save the broker's state, even if it is not active.
     pub(crate) fn persistence_plugin_line(&self) -> Option<usize> {
-        Some(self.origins.settings.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
+        Some(self.plugins.iter().find(|plugin| plugin.is_for_persistence())?.line)
     }
 
     /// The plugin that saves the broker's state. The SQLite plugin stays inactive until it has a
     /// place for its file.
     pub(crate) fn persistence_plugin(&self) -> Option<&Plugin> {
-        let plugins = &self.origins.settings.plugins;
+        let plugins = &self.plugins;
         plugins.iter().filter(|plugin| plugin.is_for_persistence()).find(|plugin| {
             plugin.name != SQLITE
                 || plugin.db_folder.is_some()
@@ -89,7 +89,7 @@ impl Config {
 
 /// Notes a line that loads a plugin, or that gives it an option.
 pub(super) fn read(reader: &mut ConfReader<'_>, line: &Line<'_>, loads_plugin: bool) {
-    let plugins = &mut reader.config.origins.settings.plugins;
+    let plugins = &mut reader.config.plugins;
     if loads_plugin {
         let file = line.value.trim_ascii().rsplit(['/', '\\', ' ']).next().unwrap_or_default();
         let name = file.split('.').next().unwrap_or_default().to_owned();
@@ -118,7 +118,7 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
             let line = *line;
             let correction =
                 Correction::remove(line).followed_by(": the plugin saves the broker's data");
-            (line, Mistake::refused(what, reader.config.advise(line, correction)))
+            (line, conf.advise(Mistake::new(what), correction).only_in_mosquitto())
         }
         (Some(_), None) => return,
         (None, _) => {
@@ -150,10 +150,8 @@ mod tests {
             conf.count_plugin_as_persistence();
             assert_eq!(conf.settings.persistence, saves, "{more}");
             // The plugin's file is missing here, and Twinboard's broker ignores it.
-            conf.notes.retain(|note| {
-                note.kind != MistakeKind::Unsupported
-                    && !crate::compat::markers::is_about_unreadable(&note.message)
-            });
+            conf.notes
+                .retain(|note| note.kind != MistakeKind::Unsupported && !note.is_about_unreadable);
             let notes: Vec<_> =
                 conf.notes.iter().filter_map(|note| Some((note.line?, note.kind))).collect();
             assert_eq!(notes, Vec::from_iter(note), "{more}");

@@ -91,10 +91,14 @@ pub(crate) fn read_for(
     let origins = joined.origins.clone();
     let (notes, mistakes) =
         joined.mistakes.iter().cloned().partition(|mistake| mistake.kind == MistakeKind::Refused);
+    let mut config = Config { file: file.to_owned(), origins, notes, ..Config::default() };
+    config.advice.allowed.clone_from(&joined.allowed);
+    config.unread.includes.clone_from(&joined.unread_includes);
+    config.deployment.image = joined.image;
     let mut reader = ConfReader {
         file,
         host,
-        config: Config { file: file.to_owned(), origins, notes, ..Config::default() },
+        config,
         log: LogReader::default(),
         listeners: Listeners::default(),
         bridges: Vec::new(),
@@ -167,7 +171,7 @@ impl<'a> ConfReader<'a> {
             }
             None => {
                 self.read_as_meant(&line);
-                Err(unknown_option(&line, &mut self.config))
+                Err(unknown_option(&line, &self.config))
             }
         };
         // An odd character in a comment causes nothing. In a `topic` line, `#` may be the pattern.
@@ -293,7 +297,7 @@ impl<'a> ConfReader<'a> {
             _ if option.section == options::Section::Plugin => {}
             Support::No if line.value != "false" => return Err(unsupported(line.option)),
             _ => {
-                let last_plugin = self.config.origins.settings.plugins.last();
+                let last_plugin = self.config.plugins.last();
                 let is_for_store = last_plugin.is_some_and(plugin::Plugin::is_for_persistence);
                 let what = if option.loads_plugin() && is_for_store {
                     "Twinboard does not load this plugin, and saves the broker's state itself"
@@ -396,7 +400,7 @@ impl<'a> ConfReader<'a> {
         for list in [&mut self.mistakes, &mut self.config.notes] {
             list.sort_by_key(|mistake| mistake.line);
             list.retain(|mistake| {
-                seen.insert((mistake.file.clone(), mistake.line, mistake.message.clone()))
+                seen.insert((mistake.file.clone(), mistake.line, mistake.sentence()))
             });
         }
         let all = self.mistakes.iter_mut().chain(&mut self.config.notes);
@@ -437,7 +441,7 @@ pub(super) fn unsupported(option: &str) -> Mistake {
 }
 
 /// The error for a line without a known option.
-fn unknown_option(line: &Line<'_>, config: &mut Config) -> Mistake {
+fn unknown_option(line: &Line<'_>, config: &Config) -> Mistake {
     let option = line.option;
     if line.text.trim_start().starts_with('#') {
         return Mistake::new("a comment must have its `#` in the first column")
@@ -461,5 +465,5 @@ fn unknown_option(line: &Line<'_>, config: &mut Config) -> Mistake {
         }
         None => Correction::remove(line.number).followed_by(", or correct the option's name"),
     };
-    error.with_help(config.advise(line.number, correction))
+    config.advise(error, correction)
 }

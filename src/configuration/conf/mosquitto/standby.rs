@@ -67,7 +67,7 @@ pub(super) fn read<'a>(reader: &mut ConfReader<'a>, line: &Line<'a>) -> Result<b
         }
         "hold_text_clients" => {
             options.first.get_or_insert(*line);
-            reader.config.origins.settings.holds_text_clients = line.flag();
+            reader.config.holds_text_clients = line.flag();
         }
         _ => return Ok(false),
     }
@@ -99,8 +99,7 @@ pub(super) fn finish(reader: &mut ConfReader<'_>) {
             "a standby needs a copy of the saved data, but this broker does not save its data";
         let old = reader.config.lines.options.get("persistence");
         let correction = Correction::set(old, 0, "persistence true");
-        let help = reader.config.advise(line.number, correction);
-        reader.add_mistake(&line, Mistake::new(what).with_help(help));
+        reader.add_mistake(&line, reader.config.advise(Mistake::new(what), correction));
     }
     reader.config.settings.standby = Some(Standby {
         secret: options.secret,

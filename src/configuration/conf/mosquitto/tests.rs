@@ -676,7 +676,7 @@ fn a_standby_without_the_line_for_its_partner_starts_with_a_warning() {
 fn the_time_for_which_a_broker_computes() {
     let read = |engine: &Engine, value: &str| {
         let (config, mistakes) = read_for(engine, "b.conf", &format!("\nwork_ms {value}"), "host");
-        let times = config.origins.settings.core.work.map(|(a, b)| [a, b].map(|it| it.as_millis()));
+        let times = config.settings.work.map(|(a, b)| [a, b].map(|it| it.as_millis()));
         (times, mistakes.iter().map(ToString::to_string).collect::<String>())
     };
     for (value, times) in [

@@ -128,7 +128,7 @@ mod tests {
             let mut remarks = Vec::new();
             let read = parse(&line, &[], &mut remarks)
                 .map_or_else(|error| error.message, |rule| rule.expect("a rule").0.to_string());
-            let read = remarks.pop().map_or(read, |remark| remark.message);
+            let read = remarks.pop().map_or(read, |remark| remark.sentence());
             assert!(read.contains(expected), "{value}: {read}");
         };
         check("sensors/card1 in 2", "topic sensors/card1 in 2");

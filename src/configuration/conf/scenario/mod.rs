@@ -22,6 +22,7 @@ pub mod write;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -83,6 +84,8 @@ pub struct Board {
     /// The programs. Their names are unique in the scenario.
     pub programs: Vec<Program>,
     pub balancer: Option<Balancer>,
+    /// The authority of an external broker's certificate.
+    pub cafile: Option<PathBuf>,
     /// Whether it has no power at the start.
     pub spare: bool,
     /// Where the broker will run when it leaves the lab.
@@ -286,7 +289,7 @@ impl Scenario {
     /// The mistakes in the text; a syntax error is reported alone. [`super::Folder::open`] checks
     /// whether config files and bridges exist.
     pub fn parse(file: &str, text: &str) -> Result<Self, ConfError> {
-        read::scenario(file, text).map(|(scenario, _cafiles)| scenario)
+        read::scenario(file, text)
     }
 
     /// A program and its board.

@@ -35,10 +35,7 @@ const MAX_LISTED: usize = 30;
 const MISSING_TITLE_HELP: &str =
     "write a line `title = \"…\"` above the first `[[board]]`: it is the title of the window";
 
-/// The `cafile` of each board that has one. [`Board`] is released, and cannot get another field.
-type Cafiles = BTreeMap<String, String>;
-
-pub(crate) fn scenario(file: &str, text: &str) -> Result<(Scenario, Cafiles), ConfError> {
+pub(crate) fn scenario(file: &str, text: &str) -> Result<Scenario, ConfError> {
     let mut reader = ScenarioReader::new(file, text);
     let raw: RawScenario = toml::from_str(text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
@@ -53,10 +50,6 @@ pub(crate) fn scenario(file: &str, text: &str) -> Result<(Scenario, Cafiles), Co
         reader.add_mistake(board.name.span().start, what, None);
         return Err(ConfError { mistakes: reader.mistakes });
     }
-    let raw_boards = raw.board.iter().flatten();
-    let cafiles = raw_boards
-        .filter_map(|board| Some((board.name.get_ref().clone(), board.cafile.clone()?)))
-        .collect();
     let boards = reader.boards(raw.board);
     let steps = raw.step.into_iter().filter_map(|step| reader.step(step)).collect();
     let mut expectations = Vec::new();
@@ -81,7 +74,7 @@ pub(crate) fn scenario(file: &str, text: &str) -> Result<(Scenario, Cafiles), Co
         expectations,
         breaches,
     };
-    Ok((scenario, cafiles))
+    Ok(scenario)
 }
 
 /// Reads one step in a line of its own.
@@ -235,6 +228,7 @@ impl ScenarioReader<'_> {
             conf: raw.conf.map(|conf| self.conf(conf)),
             programs: self.programs(raw.program),
             balancer: raw.balancer.map(Spanned::into_inner),
+            cafile: raw.cafile.map(Into::into),
             spare: raw.spare,
             machine: raw.machine.and_then(|machine| self.address(&machine)),
             line: self.line_number(at),

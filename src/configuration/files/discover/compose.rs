@@ -17,7 +17,6 @@ use super::tree::Tree;
 use super::understood::{self, Knowledge};
 use super::variables::Variables;
 use super::yaml::{self, YamlValue};
-use crate::compat::markers::unreadable;
 use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::mosquitto::{Line, options};
@@ -150,7 +149,7 @@ impl<'a> ComposeFile<'a> {
         let text = |path: &Path| {
             tree.text(path).map_err(|why| Mistake {
                 file: tree.shown(path),
-                ..Mistake::new(unreadable("the file", why))
+                ..Mistake::unreadable("the file", why)
             })
         };
         // A folder called `.env` is a virtual environment of Python.

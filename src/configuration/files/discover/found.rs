@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use twinboard_messaging::broker::Address;
 
+use twinboard_messaging::broker::MosquittoVersion;
+
 use super::candidates;
 use super::paths::Paths;
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::advice::correction::Correction;
 use crate::conf::advice::version_2_0::{self, IMAGE_OF_2_1};
 use crate::conf::error::{Mistake, MistakeKind};
@@ -54,15 +55,14 @@ impl Found {
         let file = paths.tree.shown(path);
         let mut joined = include::join(&file, &text, &paths);
         if source == Source::Toml || source.is_in_compose_file() {
-            joined.origins.place_all(
+            joined.place_all(
                 &file,
                 paths.container.as_ref().map_or(1, |container| container.place.1),
             );
         }
         if let Some(container) = &paths.container {
-            joined.origins.deployment.image =
-                container.image.filter(|_| !container.has_unknown_version);
-            joined.origins.advice.allowed.extend(container.allowed.iter().cloned());
+            joined.image = container.image.filter(|_| !container.has_unknown_version);
+            joined.allowed.extend(container.allowed.iter().cloned());
         }
         let (mut conf, mut mistakes) = read_for(&Engine::Native, &file, &joined, host, &paths);
         conf.find_certificates(|path| paths.shown(&path.to_string_lossy()).into());
@@ -70,7 +70,7 @@ impl Found {
             // The notes are about lines that were made for mosquitto, and the mistakes quote such
             // lines.
             conf.notes.clear();
-            conf.origins.unread.options = vernemq::unexamined(&text);
+            conf.unread.options = vernemq::unexamined(&text);
             for mistake in &mut mistakes {
                 mistake.text.clear();
             }
@@ -104,13 +104,13 @@ impl Found {
         const OLDER: Image = Image::V2_0(21);
         let refused_lines = |found: &Self| -> Vec<Mistake> {
             let all = found.start_mistakes();
-            all.filter(|mistake| !is_about_unreadable(&mistake.message)).cloned().collect()
+            all.filter(|mistake| !mistake.is_about_unreadable).cloned().collect()
         };
         if self.conf.image().is_some() || refused_lines(self).is_empty() {
             return;
         }
         let mut older = self.clone();
-        older.joined.origins.deployment.image = Some(OLDER);
+        older.joined.image = Some(OLDER);
         (older.conf, older.mistakes) =
             read_for(&Engine::Native, &self.conf.file, &older.joined, host, &self.paths);
         older.adapt_to_image(OLDER);
@@ -124,7 +124,7 @@ impl Found {
             misleading.map(|note| ((note.file.clone(), note.line), &note.help)).collect();
         for note in &mut self.conf.notes {
             if note.kind == MistakeKind::Refused
-                && !is_about_unreadable(&note.message)
+                && !note.is_about_unreadable
                 && let Some(help) = helps.get(&(note.file.clone(), note.line))
             {
                 note.help.clone_from(help);
@@ -139,8 +139,8 @@ impl Found {
         leads: BTreeMap<Address, Lead>,
         store_rival: Option<StoreRival>,
     ) {
-        self.conf.origins.outside = self.outside();
-        self.conf.origins.deployment.site = Some(Arc::new(Site {
+        self.conf.outside = self.outside();
+        self.conf.deployment.site = Some(Arc::new(Site {
             source: self.source,
             container: self.paths.container.clone(),
             leads,
@@ -152,13 +152,13 @@ impl Found {
             image_files: self.image_files(),
             absent_files: self.absent_files(),
             relative_files: self.relative_files(),
-            login_files: self.conf.origins.access.files.clone(),
+            login_files: self.conf.access_sources.files.clone(),
             is_deployed: self.is_deployed(),
             store_rival,
             refused_only_by_2_1: self.refused_only_by_2_1.clone(),
             folder: self.paths.folder.clone(),
         }));
-        self.conf.origins.deployment.other_broker =
+        self.conf.deployment.other_broker =
             if self.source == Source::VerneMq { Some("VerneMQ") } else { None };
     }
 
@@ -183,7 +183,9 @@ impl Found {
     fn adapt_to_image(&mut self, image: Image) {
         let conf = &mut self.conf;
         if matches!(image, Image::V2_0(_)) {
-            conf.notes.iter_mut().for_each(Mistake::name_mosquitto_2_0);
+            for version in conf.notes.iter_mut().flat_map(|note| &mut note.refused_by) {
+                *version = MosquittoVersion::V2_0;
+            }
         }
         for entry in Document::new(&self.joined.text).entries() {
             let line = entry.line.number;
@@ -205,8 +207,7 @@ impl Found {
             let what = format!(
                 "the mosquitto of this image does not know `{unknown}`, and does not start"
             );
-            let help = conf.advise(line, correction);
-            let note = Mistake::new(what).with_help(help).with_kind(MistakeKind::Refused);
+            let note = conf.advise(Mistake::new(what).with_kind(MistakeKind::Refused), correction);
             let mut note = entry.line.mistake(&conf.file, note);
             conf.origins.place(&mut note);
             // Such a note would advise to keep the line.

@@ -9,7 +9,7 @@ use twinboard_messaging::text::with_slashes;
 use super::Found;
 use super::store::is_in_installation;
 use crate::conf::mosquitto::named_files::{names_secret_file, names_tls_file};
-use crate::conf::mosquitto::origins::outside::Outside;
+use crate::conf::mosquitto::outside::Outside;
 use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, Entry};
 use crate::conf::paths::clean;
@@ -95,7 +95,7 @@ impl Found {
             Some((entry.line.number, path))
         });
         // In the joined text, an `include_dir` line is a comment.
-        let includes = self.conf.origins.unread.includes.iter().filter_map(|number| {
+        let includes = self.conf.unread.includes.iter().filter_map(|number| {
             let text = self.joined.text.lines().nth(number - 1)?;
             Some((*number, text.split_whitespace().last()?))
         });

@@ -143,8 +143,10 @@ impl Project {
             let folder =
                 if tree.is_on_disk() { with_slashes(&tree.given) } else { "the files".to_owned() };
             let search = Search::run(tree, only.as_deref(), host);
-            let mut search = search.map_err(|what| {
-                Mistake::of_file(&folder, what, "name the folder of the brokers, or a config file")
+            let mut search = search.map_err(|mistake| {
+                mistake
+                    .in_file(&folder)
+                    .with_help("name the folder of the brokers, or a config file")
             })?;
             let foreign = search.left_out.extract_if(.., |(_, why)| *why == Objection::OtherBroker);
             let foreign: Vec<_> = foreign.map(|(file, _)| tree.shown(&file)).collect();

@@ -17,7 +17,6 @@ use super::paths::Paths;
 use super::startup::Stop;
 use super::tree::{LeftOut, Objection, Tree};
 use super::{Found, compose, container};
-use crate::compat::markers::unreadable;
 use crate::conf::error::{Mistake, MistakeKind};
 use crate::conf::paths::{name, parent};
 use crate::conf::scenario::SCENARIO_FILE;
@@ -55,7 +54,7 @@ struct ComposeFolder {
 
 impl<'a> Search<'a> {
     /// Searches all of the tree, or takes `only` this file of it.
-    pub(crate) fn run(tree: &'a Tree, only: Option<&Path>, host: &'a str) -> Result<Self, String> {
+    pub(crate) fn run(tree: &'a Tree, only: Option<&Path>, host: &'a str) -> Result<Self, Mistake> {
         let mut search = Self {
             tree,
             host,
@@ -449,11 +448,9 @@ impl<'a> Search<'a> {
             !is_toml && (parent(file) == self.tree.root || name(file).contains("mosquitto"));
         match self.tree.text(file) {
             Err(why) if is_meant || is_likely => {
-                self.mistakes.push(Mistake::of_file(
-                    &shown,
-                    unreadable("the file", why),
-                    text_file::HELP,
-                ));
+                self.mistakes.push(
+                    Mistake::unreadable("the file", why).in_file(&shown).with_help(text_file::HELP),
+                );
             }
             Err(_) => self.left_out.push((file.to_owned(), Objection::Unreadable)),
             Ok(text) if is_toml && !is_meant && !text.contains("[[cluster]]") => {}
@@ -551,8 +548,7 @@ fn copied_to_wrong_place(dockerfile: String) -> Mistake {
 }
 
 fn unreadable_config(container: &Container, why: &str) -> Mistake {
-    let what =
-        unreadable(format_args!("the config file of the service `{}`", container.service), why);
+    let what = format!("the config file of the service `{}`", container.service);
     let help = if container.is_custom {
         "if a script or the build writes it, open a copy of that file"
     } else {
@@ -562,7 +558,11 @@ fn unreadable_config(container: &Container, why: &str) -> Mistake {
     let may_be_made = container.may_add_files();
     let kind = if may_be_made { MistakeKind::Misleading } else { MistakeKind::Invalid };
     let (file, line) = &container.place;
-    Mistake { line: Some(*line), kind, ..Mistake::of_file(file, what, help) }
+    Mistake {
+        line: Some(*line),
+        kind,
+        ..Mistake::unreadable(what, why).in_file(file).with_help(help)
+    }
 }
 
 fn volume_in_place_of_folder(container: &Container, name: &str) -> Mistake {

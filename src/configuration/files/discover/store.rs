@@ -13,6 +13,7 @@ use super::Found;
 use super::compose::DATA;
 use super::names::unique;
 use super::paths::Paths;
+use crate::conf::MistakeKind;
 use crate::conf::advice::correction::Correction;
 use crate::conf::error::Mistake;
 use crate::conf::mosquitto::value::{Content, Kind};
@@ -334,11 +335,12 @@ impl Found {
         let line = options.get("persistence_location").or(options.get("persistence"));
         let plugin = self.conf.persistence_plugin().map(|plugin| &plugin.line);
         let line = line.or(plugin).copied();
-        let help = self.conf.advise(line.unwrap_or(1), correction);
+        let note =
+            self.conf.advise(Mistake::new(what).with_kind(MistakeKind::Misleading), correction);
         let (file, line) = line.map_or(self.conf.beginning(), |line| self.conf.at(line));
         let file = file.to_owned();
         let line = Some(line);
-        self.conf.notes.push(Mistake { file, line, ..Mistake::misleading(what, help) });
+        self.conf.notes.push(Mistake { file, line, ..note });
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use twinboard_messaging::text::with_slashes;
 
+use crate::conf::Mistake;
 use crate::conf::mosquitto::{Disk, OtherFiles};
 use crate::conf::paths::{clean, name, parent};
 
@@ -100,7 +101,7 @@ impl Tree {
         &self,
         is_wanted: fn(&str) -> bool,
         left_out: &mut LeftOut,
-    ) -> Result<Vec<PathBuf>, String> {
+    ) -> Result<Vec<PathBuf>, Mistake> {
         let is_skipped = |name: &str| {
             TOOL_FOLDERS.contains(&name)
                 || (name.starts_with('.') && !CONTAINER_FOLDERS.contains(&name))
@@ -118,7 +119,7 @@ impl Tree {
             let entries = match std::fs::read_dir(&folder) {
                 Ok(entries) => entries,
                 Err(why) if folder == self.root => {
-                    return Err(format!("the folder cannot be read: {why}"));
+                    return Err(Mistake::unreadable("the folder", why));
                 }
                 Err(_) => {
                     left_out.push((folder, Objection::Unreadable));
@@ -128,7 +129,9 @@ impl Tree {
             for entry in entries.flatten() {
                 count += 1;
                 if count > MAX_ENTRIES {
-                    return Err(format!("the folder has more than {MAX_ENTRIES} files"));
+                    return Err(Mistake::new(format!(
+                        "the folder has more than {MAX_ENTRIES} files"
+                    )));
                 }
                 let Ok(kind) = entry.file_type() else { continue };
                 let Ok(name) = entry.file_name().into_string() else { continue };

@@ -13,7 +13,7 @@ use crate::conf::ConfText;
 use crate::conf::engine::{Engine, EngineOverride};
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::ScenarioFiles;
-use crate::conf::mosquitto::origins::outside::Outside;
+use crate::conf::mosquitto::outside::Outside;
 use crate::conf::mosquitto::{Config, include, read_for};
 use crate::conf::paths::{clean, is_conf};
 use crate::conf::scenario::read::{self, MAX_SUGGESTIONS, suggestion};
@@ -81,13 +81,16 @@ impl Folder {
         engines: &[EngineOverride],
     ) -> Result<PartialScenario, ConfError> {
         let file = self.shown_name(SCENARIO_FILE);
-        let (mut scenario, cafiles) = read::scenario(&file, self.scenario())?;
+        let mut scenario = read::scenario(&file, self.scenario())?;
         let engines = engines.iter().map(|choice| EngineOverride {
             board: choice.board.as_ref().map(|name| self.board_name(name).to_owned()),
             ..choice.clone()
         });
         override_engines(&mut scenario, &engines.collect::<Vec<_>>())?;
         leave_out_steps(&mut scenario);
+        for cafile in scenario.boards.iter_mut().flat_map(|board| &mut board.cafile) {
+            *cafile = self.path().unwrap_or(Path::new("")).join(&cafile);
+        }
         let source = SourceFile::new(&file, self.scenario());
         let unused = self.unused_confs(&scenario);
         let mut mistakes = Vec::new();
@@ -107,19 +110,16 @@ impl Folder {
             });
             confs.push(match &mut text {
                 Some(text) => {
-                    let conf = self.parse_conf(&board.engine, text, host, &mut mistakes);
+                    let mut conf = self.parse_conf(&board.engine, text, host, &mut mistakes);
                     // Who can connect depends on the user's real file, and not on the lab's copy.
                     let real_conf = originals.get(&board.name).copied().unwrap_or(&conf);
-                    text.origins.deployment.reach = real_conf.reach();
+                    conf.deployment.reach = real_conf.reach();
                     Some(conf)
                 }
                 None if board.needs_no_conf() => Some(Config::default()),
                 None => None,
             });
-            let mut text = text.unwrap_or_default();
-            let folder = self.path().unwrap_or(Path::new(""));
-            text.origins.deployment.cafile = cafiles.get(&board.name).map(|file| folder.join(file));
-            texts.push(text);
+            texts.push(text.unwrap_or_default());
         }
         if mistakes.is_empty() {
             mistakes.extend(Self::join_clusters(&scenario, &mut confs, &source));
@@ -144,16 +144,14 @@ impl Folder {
         if let Some(folder) = &text.folder {
             conf.find_certificates(|path| folder.join(path));
         }
-        conf.origins.outside =
-            Outside::of(&text.text, &joined.text, |path| self.find_outside(path));
+        conf.outside = Outside::of(&text.text, &joined.text, |path| self.find_outside(path));
         mistakes.extend(conf_mistakes);
         text.text = joined.text;
         text.origins = joined.origins;
         mistakes.extend(crate::conf::compatibility::check_logins(engine, text, &mut conf));
         crate::conf::compatibility::ignore_limits(engine, &mut conf);
-        text.origins.settings = conf.origins.settings.for_broker();
         mistakes.extend(self.leaving_bridges(&conf));
-        text.origins.access.unsaved = crate::conf::mosquitto::parse_lines(&text.text)
+        text.unsaved_files = crate::conf::mosquitto::parse_lines(&text.text)
             .filter(|line| matches!(line.option, "password_file" | "acl_file"))
             .filter_map(|line| self.files.get_key_value(line.value))
             .map(|(name, text)| (name.clone(), text.clone()))

@@ -12,7 +12,6 @@ use twinboard_messaging::text::with_slashes;
 
 use super::home::{HOME_FILE, Home};
 use super::{Folder, staged, transaction};
-use crate::compat::markers::unreadable;
 use crate::conf::error::{ConfError, Mistake};
 use crate::conf::mosquitto::include::{self, ScenarioFiles};
 use crate::conf::mosquitto::value::Kind;
@@ -246,7 +245,9 @@ fn read_scenario_files(folder: &Path) -> Result<BTreeMap<String, String>, Mistak
     let mut files =
         BTreeMap::from([(SCENARIO_FILE.to_owned(), read_text(&current(SCENARIO_FILE))?)]);
     let names = Tree::on_disk(folder).names_in(folder).map_err(|why| {
-        Mistake::of_file(&with_slashes(folder), unreadable("the folder", why), "check the path")
+        Mistake::unreadable("the folder", why)
+            .in_file(&with_slashes(folder))
+            .with_help("check the path")
     })?;
     for name in &names {
         let name = staged::final_name(name);
@@ -291,6 +292,6 @@ fn read_text(path: &Path) -> Result<String, Mistake> {
         // If the file exists, the reason itself says what to do.
         let help = if path.exists() { None } else { Some(help) };
         let file = with_slashes(path);
-        Mistake { file, help, ..Mistake::new(unreadable("", why)) }
+        Mistake { file, help, ..Mistake::unreadable("", why) }
     })
 }

@@ -243,7 +243,7 @@ pub fn cause(mistake: &Mistake) -> String {
         "{}:{}: {}",
         crate::conf::paths::name(mistake.file.as_ref()),
         mistake.line.unwrap_or(1),
-        mistake.cause()
+        mistake.message
     )
 }
 
@@ -296,7 +296,7 @@ fn description(
     let mut lines = Vec::new();
     for mistake in &project.mistakes {
         let file = crate::conf::paths::name(mistake.file.as_ref());
-        lines.push(format!("Not used: {file}: {}.", mistake.message));
+        lines.push(format!("Not used: {file}: {}.", mistake.sentence()));
     }
     for broker in &project.brokers {
         if let Some((mistake, doubt)) = broker.start_problem() {

@@ -4,7 +4,6 @@
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::mosquitto::Config;
 use crate::conf::site::{Effect, Source};
 use crate::conf::{Mistake, MistakeKind};
@@ -93,7 +92,7 @@ fn report_options_of_package(conf: &Config, found: &mut Findings) {
         return;
     }
     let line_of = |option| (option, conf.lines.options.get(option).copied());
-    let log_file = ("log_dest file", conf.origins.advice.log_file_line);
+    let log_file = ("log_dest file", conf.advice.log_file_line);
     for (option, line) in [line_of("persistence_location"), line_of("pid_file"), log_file] {
         let Some(line) = line else { continue };
         let what = format!(
@@ -147,7 +146,7 @@ fn doubt(conf: &Config, mistake: &Mistake) -> Option<(Severity, String)> {
         return Some((Severity::Note, script));
     }
     // A line that mosquitto misreads is there, whatever a script adds to the file.
-    if !(mistake.stops_mosquitto() || refuses_all || is_about_unreadable(&mistake.message)) {
+    if !(mistake.stops_mosquitto() || refuses_all || mistake.is_about_unreadable) {
         return None;
     }
     // If the files are checked on their own machine, a missing file stops the broker. Nothing in
@@ -169,7 +168,7 @@ fn report_kind<'a>(
     let confs = LazyCell::new(|| {
         let mut by_file: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for conf in system.nodes.iter().map(|node| &node.conf) {
-            for file in conf.files().chain(conf.origins.access.files.iter().map(String::as_str)) {
+            for file in conf.files().chain(conf.access_sources.files.iter().map(String::as_str)) {
                 by_file.entry(file).or_default().push(conf);
             }
         }
@@ -186,33 +185,34 @@ fn report_kind<'a>(
         let (severity, message) = match conf.and_then(|conf| doubt(conf, mistake)) {
             // That is no reason to ignore the line: 2.0 may misread it, and an update stops the broker.
             _ if site.is_some_and(|site| site.is_accepted_by_2_0(mistake)) => {
-                (Severity::Warning, format!("{} (mosquitto 2.0 starts)", mistake.message))
+                (Severity::Warning, format!("{} (mosquitto 2.0 starts)", mistake.sentence()))
             }
             Some((severity, doubt)) => {
-                (severity, format!("{}; you can ignore this if {doubt}", mistake.message))
+                (severity, format!("{}; you can ignore this if {doubt}", mistake.sentence()))
             }
-            None => (severity, mistake.message.clone()),
+            None => (severity, mistake.sentence()),
         };
         let what = match mistake.text.as_str() {
             "" => message,
             text => format!("{message}: `{text}`"),
         };
         let at = (mistake.file.as_str(), mistake.line);
-        // Brokers of different versions may share the file, each with its own corrections.
-        let mut readers = readers.into_iter().flatten();
-        if let Some(correction) = readers
-            .find_map(|conf| Some((*conf, conf.origins.advice.corrections.of(mistake)?.clone())))
-        {
-            found.add_corrected(severity, at, what, correction);
-            continue;
-        }
-        let fix = mistake.help.as_deref().unwrap_or(match kind {
-            MistakeKind::Unsupported => {
-                "if the line is for mosquitto, keep it; the lab runs without it"
-            }
-            _ => "correct the line",
+        let corrected = mistake.correction.as_deref().and_then(|correction| {
+            let conf = readers?.iter().find(|conf| conf.file == correction.conf_file)?;
+            Some((*conf, correction.clone()))
         });
-        found.add(severity, at, what, fix);
+        let finding = if let Some(corrected) = corrected {
+            found.add_corrected(severity, at, what, corrected)
+        } else {
+            let fix = mistake.help.as_deref().unwrap_or(match kind {
+                MistakeKind::Unsupported => {
+                    "if the line is for mosquitto, keep it; the lab runs without it"
+                }
+                _ => "correct the line",
+            });
+            found.add(severity, at, what, fix)
+        };
+        finding.is_about_unreadable = mistake.is_about_unreadable;
     }
 }
 

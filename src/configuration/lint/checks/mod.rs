@@ -23,7 +23,6 @@ use self::losses::{
 };
 use self::rules::{dead_rule, idle_rule, odd_name, prefix_slash, shadowed, stale_state, undone};
 use super::{Check, Finding, Severity};
-use crate::compat::markers;
 
 /// All checks, in the order of their findings with equal severity.
 pub static CHECKS: &[&Check] = &[
@@ -192,12 +191,6 @@ impl Finding {
     pub fn is_obstacle(&self) -> bool {
         let checks = [&mistake::CHECK, &unreachable::CHECK, &mistake::REFUSES_ALL];
         self.severity > Severity::Note && checks.iter().any(|check| check.id == self.id)
-    }
-
-    /// Whether this says that mosquitto 2.0 refuses a line.
-    #[doc(hidden)]
-    pub fn stops_old_mosquitto(&self) -> bool {
-        self.is_about_old_mosquitto() && markers::stops_old_mosquitto(&self.message)
     }
 
     /// Whether this says what another version of mosquitto does.

@@ -20,7 +20,6 @@ use super::baseline::Baseline;
 use super::change::{Hazard, SafeKind, Safety};
 use super::preview::Counts;
 use super::{Change, Edit, Fix, side_effects};
-use crate::compat::markers::is_about_unreadable;
 use crate::conf::MistakeKind;
 use crate::conf::site::{Image, Lead, Location, StoreRival};
 use crate::experiment::{InFlight, Outcome, Retained};
@@ -251,13 +250,12 @@ impl Baseline<'_> {
         let mut mistakes =
             self.system.mistakes.iter().filter(|mistake| mistake.stops_mosquitto()).chain(refused);
         let mistake = mistakes.find(|mistake| {
-            broker.conf.files().any(|file| file == mistake.file)
-                && !is_about_unreadable(&mistake.message)
+            broker.conf.files().any(|file| file == mistake.file) && !mistake.is_about_unreadable
         });
         if let Some(mistake) = mistake {
             return Some(Risk::Mistake(Place::of(mistake)));
         }
-        if let Some(folder) = &broker.conf.origins.outside.include_dir {
+        if let Some(folder) = &broker.conf.outside.include_dir {
             return Some(Risk::Protected(folder.clone(), Protection::Outside));
         }
         let gap = gaps_of_broker(broker).into_iter().next()?;
@@ -316,7 +314,7 @@ impl Baseline<'_> {
         }
         // A file that includes this one may have a plugin or a second `persistence_file`.
         let names_file = fix.names_store_file();
-        let has_unread = |node: &Node| !node.conf.origins.unread.includes.is_empty();
+        let has_unread = |node: &Node| !node.conf.unread.includes.is_empty();
         if site.may_be_included && (names_file || self.system.nodes.iter().any(has_unread)) {
             return Some(Risk::MayBeIncluded(conf.file.clone()));
         }

@@ -27,26 +27,12 @@ const STYLE: &str = include_str!("style.css");
 
 /// The whole file. `offset` is the distance of local time from UTC.
 pub fn page(report: &Report, offset: UtcOffset) -> String {
-    page_with(report, None, passed_or_failed(report), offset)
-}
-
-/// The [`page`], with what each subscriber got.
-#[doc(hidden)]
-pub fn page_of_run(report: &Report, account: &Account, offset: UtcOffset) -> String {
-    page_with(report, Some(account), passed_or_failed(report), offset)
-}
-
-fn passed_or_failed(report: &Report) -> &'static str {
-    if report.passed { "passed" } else { "failed" }
+    page_with(report, if report.passed { "passed" } else { "failed" }, offset)
 }
 
 /// The [`page`], with `verdict` in place of the word "passed" or "failed".
-pub(super) fn page_with(
-    report: &Report,
-    account: Option<&Account>,
-    verdict: &str,
-    offset: UtcOffset,
-) -> String {
+pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> String {
+    let account = report.account.as_deref();
     let mut page = Page::default();
     let title =
         report.detail.as_ref().map_or(report.scenario.as_str(), |detail| detail.title.as_str());
@@ -339,7 +325,7 @@ impl Page {
             self.section("Notes");
             self.text += "<ul>\n";
             for note in &notes {
-                self.text += &format!("<li>{}</li>\n", escape(note));
+                self.text += &format!("<li>{}</li>\n", escape(&note.to_string()));
             }
             self.text += "</ul>\n";
         }

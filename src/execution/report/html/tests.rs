@@ -180,7 +180,7 @@ fn a_control_character_of_a_client_starts_no_line_in_any_report() {
         report.expectations =
             vec![ExpectationReport { what: name.clone(), kept: false, why: Some(name.clone()) }];
         report.verdict.breaches = vec![fixtures::breach(BreachKind::Lost, &name, &trace.entries)];
-        report.verdict.notes = vec![name.clone()];
+        report.verdict.notes = vec![crate::verdict::Note::Other(name.clone())];
         for text in [page(&report, UtcOffset::UTC), junit::xml(&report), report.text_within(None)] {
             assert!(text.contains("FORGED"), "{text}");
             assert!(!text.contains(&format!("{control}FORGED")), "{control:?} in {text}");

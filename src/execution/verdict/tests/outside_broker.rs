@@ -279,9 +279,6 @@ fn a_refused_message_has_a_cause() {
     let refusal =
         twinboard_messaging::mqtt::packet::Ack { reason: Reason::NotAuthorized, ..id(1).into() };
     trace.broker_sends(publisher, &Packet::PubAck(refusal));
-    let notes = trace.verdict().notes;
-    assert!(
-        notes.iter().any(|note| note.contains("refused a message on t from `pub`")),
-        "{notes:?}"
-    );
+    let notes = trace.verdict().notes_text();
+    assert!(notes.contains("refused a message on t from `pub`"), "{notes:?}");
 }

@@ -283,7 +283,7 @@ fn a_will_that_equals_an_earlier_message_is_no_duplicate() {
     trace.broker_sends(subscriber, &Packet::Publish(Publish::of(&away, None)));
     let verdict = trace.verdict();
     assert_eq!((verdict.is_kept(), verdict.counts.unexplained), (true, 2), "{verdict:?}");
-    let notes = verdict.notes.join("\n");
+    let notes = verdict.notes_text();
     assert!(
         notes.contains("1 will message was delivered")
             && notes.contains("1 message was delivered, but"),

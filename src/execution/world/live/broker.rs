@@ -120,7 +120,7 @@ impl BrokerNode {
             is_standby: broker.settings.standby.as_ref().is_some_and(|options| options.is_standby),
             host,
             ports: PublicPorts::new(broker.listen.clone(), ports)?
-                .with_text(&broker.conf.origins.settings.text_listeners),
+                .with_text(&broker.text_listeners),
             targets: Vec::new(),
             text: Translator::for_text(None),
             text_hold: None,
@@ -202,18 +202,13 @@ impl BrokerNode {
         let ports =
             public.iter().map(|socket| socket.local_addr().map_or(0, |address| address.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
-        let origins = &broker.conf.origins;
-        let hold = if origins.settings.holds_text_clients {
-            TextHold::new(&broker.settings)
-        } else {
-            None
-        };
+        let hold = if broker.holds_text_clients { TextHold::new(&broker.settings) } else { None };
         let translators = Translator::with_text_listeners(
             &listeners,
-            &origins.settings.text_listeners,
+            &broker.text_listeners,
             hold.as_ref(),
             &broker.settings,
-            origins.settings.is_disabled,
+            false,
         )?;
         for translator in translators.iter().flatten() {
             translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));
@@ -342,11 +337,11 @@ impl BrokerNode {
             on_event: Box::new(move |at, event, _| {
                 reports.send(WorldReport::Broker { at, board: name.clone(), event });
             }),
+            on_change: Some(self.change_reporter(context)),
+            text_hold,
         };
         let _runtime_guard = self.thread.enter();
-        let core = broker.conf.origins.settings.core;
-        BrokerHandle::start_with(start, core, text_hold, Some(self.change_reporter(context)))
-            .map_err(|error| error.to_string())
+        BrokerHandle::start(start).map_err(|error| error.to_string())
     }
 
     /// The bridges that the broker runs itself, with their cables.
@@ -515,7 +510,7 @@ impl BrokerNode {
 
 /// Where cables connect to an external broker: with TLS if its board has a `cafile`.
 fn remote_target(address: &Address, broker: &Broker) -> Target {
-    let Some(cafile) = &broker.conf.origins.deployment.cafile else {
+    let Some(cafile) = &broker.cafile else {
         return Target::Host(address.clone());
     };
     let tls = BridgeTls {

@@ -151,7 +151,7 @@ impl ProgramNode {
             cable: self.cable.named.cable.clone(),
             address: joined(addresses, "or"),
             unread_sensors: context.unread_sensors.cloned(),
-            has_tls: brokers.any(|broker| broker.conf.origins.deployment.cafile.is_some()),
+            has_tls: brokers.any(|broker| broker.cafile.is_some()),
         })
     }
 

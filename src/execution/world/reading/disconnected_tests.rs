@@ -4,11 +4,11 @@ use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard_configuration::compat::markers::cause_in;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, Command, NodeName, System};
 use twinboard_messaging::cable::CableCommand;
 
+use crate::verdict::Note;
 use crate::world::fixtures::SimLab;
 use crate::world::sim::World;
 
@@ -25,7 +25,8 @@ fn names(lab: &mut SimLab) -> Vec<String> {
 
 fn causes(lab: &mut SimLab) -> Vec<String> {
     let verdict = lab.execute(Command::Judge).0.verdict();
-    verdict.notes.iter().filter_map(|note| cause_in(note)).map(str::to_owned).collect()
+    let why = |note: &Note| if let Note::Cause(why) = note { Some(why.clone()) } else { None };
+    verdict.notes.iter().filter_map(why).collect()
 }
 
 #[test]

@@ -41,7 +41,7 @@ mod tests {
         let snapshot = lab.execute(Command::Judge).snapshot();
         assert_eq!(snapshot.unprocessed(&worker), 400 - processed);
         let sentence = format!("`worker` received {} messages that it never", 400 - processed);
-        assert!(snapshot.verdict.notes.iter().any(|note| note.contains(&sentence)));
+        assert!(snapshot.verdict.notes_text().contains(&sentence));
         assert_eq!(lab.execute(Command::FreshStart).snapshot().unprocessed(&worker), 0);
     }
 }

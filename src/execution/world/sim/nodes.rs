@@ -12,9 +12,7 @@ use twinboard_configuration::system::DiskFault;
 use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_messaging::broker::StateChange;
 use twinboard_messaging::broker::reasons::ConnectFailure;
-use twinboard_messaging::broker::{
-    Address, BridgeNumber, ConnId, CoreOptions, Input, Output, Settings,
-};
+use twinboard_messaging::broker::{Address, BridgeNumber, ConnId, Input, Output, Settings};
 use twinboard_messaging::cable::CableState;
 use twinboard_messaging::standby::StateObserver;
 use twinboard_messaging::standby::{LINK, Replica};
@@ -45,7 +43,6 @@ pub(super) struct NodeState {
     settings: Settings,
     /// The port of its first listener.
     first_port: Option<u16>,
-    pub(super) core: CoreOptions,
     /// The broker, which may be a standby; `None` while it does not run, and for a balancer.
     pub(super) broker: Option<Replica>,
     /// Finds the changes of the broker's state that the trace must have.
@@ -74,7 +71,6 @@ impl NodeState {
             name,
             settings,
             first_port: None,
-            core: CoreOptions::default(),
             broker: None,
             observer: StateObserver::default(),
             balancer: None,
@@ -255,7 +251,7 @@ impl Sim {
         let stored_state = state.disk.open();
         state.observer = StateObserver::default();
         let settings = state.settings.clone();
-        state.broker = Some(Replica::with_options(now, settings, state.core, stored_state, seed));
+        state.broker = Some(Replica::new(now, settings, stored_state, seed));
         self.apply_outputs(node, Vec::new());
         if self.nodes[node.0].disk.full().is_some() {
             self.send_store_full(node);

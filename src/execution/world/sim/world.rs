@@ -131,8 +131,7 @@ impl World {
         self.sim.close_ports();
         for (_, host, broker) in system.brokers() {
             let ports: Vec<_> = broker.listen.iter().map(std::net::SocketAddr::port).collect();
-            let node = self.sim.set_node(host.name.clone(), &ports, broker.settings.clone());
-            self.sim.nodes[node.0].core = broker.conf.origins.settings.core;
+            self.sim.set_node(host.name.clone(), &ports, broker.settings.clone());
         }
         for node in system.hosts.iter().flat_map(|host| &host.nodes) {
             if let Role::Balancer(balancer) = &node.role {

@@ -35,7 +35,7 @@ impl Broker {
     /// Continues with the stored backlog, or drops it if the broker no longer computes.
     pub(super) fn restore_backlog(&mut self, stored: &StoredState) {
         self.backlog.restore(stored, &mut self.commits);
-        if self.options.work.is_none() {
+        if self.settings.work.is_none() {
             while self.backlog.finish_next() {}
             self.backlog.clear(&BTreeSet::new(), &mut self.commits);
         } else if self.backlog.has_waiting() {
@@ -45,7 +45,7 @@ impl Broker {
 
     /// Adds a message that a client or a bridge has published, if the broker computes.
     pub(super) fn add_to_backlog(&mut self, numbered: &NumberedMessage) {
-        if self.options.work.is_none() || numbered.message.topic.is_dollar() {
+        if self.settings.work.is_none() || numbered.message.topic.is_dollar() {
             return;
         }
         if !self.backlog.has_waiting() {
@@ -92,7 +92,7 @@ impl Broker {
 
     /// Sets the timer for the end of a computation that begins at `from`.
     fn compute_next(&mut self, from: Duration) {
-        let Some((least, most)) = self.options.work else { return };
+        let Some((least, most)) = self.settings.work else { return };
         let time = least + most.saturating_sub(least).mul_f64(self.random.next_f64());
         self.timers.set(from + time, Timer::Computed);
     }

@@ -61,7 +61,7 @@ impl Broker {
                 let client = self.sessions[key].client.clone();
                 self.emit_event(Event::Subscribed { client, filter: filter.clone(), qos });
             }
-            if refusal.is_none() && is_new && self.options.work.is_some() {
+            if refusal.is_none() && is_new && self.settings.work.is_some() {
                 with_backlog.push((filter, subscription));
             }
             if refusal.is_none()

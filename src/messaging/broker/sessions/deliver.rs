@@ -246,7 +246,7 @@ impl Broker {
             match outgoing.next_packet(&self.settings.limits, self.now, refusal, &mut commits) {
                 None => return,
                 Some(NextPacket::Send(packet, info)) => {
-                    if self.options.work.is_some() {
+                    if self.settings.work.is_some() {
                         self.note_unwritten(conn, &packet, info.message);
                     }
                     self.send_message(conn, packet, info, true);

@@ -5,7 +5,6 @@
 
 /// The mosquitto for which a broker with `like_mosquitto` stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub enum MosquittoVersion {
     V2_0,
     #[default]

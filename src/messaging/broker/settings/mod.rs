@@ -47,6 +47,8 @@ pub struct Settings {
     pub service: Option<Arc<AsService>>,
     /// Set if this broker is a node of a cluster.
     pub cluster: Option<Cluster>,
+    /// `work_ms`: how long the broker computes on each message, at least and at most.
+    pub work: Option<(Duration, Duration)>,
 }
 
 impl Settings {
@@ -64,14 +66,6 @@ impl Settings {
         self.access = Arc::clone(&new.access);
         self.trace = new.trace;
     }
-}
-
-/// The options of the core for which [`Settings`], a released type, has no field.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
-pub struct CoreOptions {
-    /// `work_ms`: how long the broker computes on each message, at least and at most.
-    pub work: Option<(Duration, Duration)>,
 }
 
 /// When a broker like mosquitto saves its state, in addition to a proper stop.

@@ -14,7 +14,7 @@ fn millis(count: u64) -> Duration {
 /// A broker that computes, and the connection of a publisher.
 fn computing(least_ms: u64, most_ms: u64) -> (TestBench, ConnId) {
     let mut bench = TestBench::new();
-    bench.options.work = Some((millis(least_ms), millis(most_ms)));
+    bench.settings.work = Some((millis(least_ms), millis(most_ms)));
     bench.power_cycle(|_| {});
     let publisher = bench.connect("publisher", CLEAN);
     (bench, publisher)
@@ -298,7 +298,7 @@ fn the_backlog_is_no_session_and_ends_with_the_option() {
     let status = bench.broker.status();
     assert_eq!((status.sessions.len(), status.topics.backlog), (0, 1));
 
-    bench.options.work = None;
+    bench.settings.work = None;
     bench.power_cycle(|_| {});
     assert!(bench.stored.sessions.is_empty() && bench.stored.messages.is_empty());
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 pub(crate) use super::test_bench_v5::*;
 use super::trace_checker::TraceChecker;
 pub(crate) use crate::broker::{
-    Address, BridgeCommand, BridgeNumber, BridgeSettings, Broker, Commit, ConnId, CoreOptions,
-    Event, Input, Output, Settings, StoredState,
+    Address, BridgeCommand, BridgeNumber, BridgeSettings, Broker, Commit, ConnId, Event, Input,
+    Output, Settings, StoredState,
 };
 pub(crate) use crate::mqtt::packet::{
     Ack, ConnAck, Connect, FilterAck, Notice, ProtocolLevel, Publish, RetainHandling, Subscribe,
@@ -39,7 +39,6 @@ pub(crate) const NO_SESSION: bool = false;
 pub(crate) struct TestBench {
     pub broker: Broker,
     pub settings: Settings,
-    pub options: CoreOptions,
     pub now: Duration,
     /// What is on the disk.
     pub stored: StoredState,
@@ -77,8 +76,7 @@ impl TestBench {
     pub(crate) fn power_cycle(&mut self, change: impl FnOnce(&mut Settings)) {
         change(&mut self.settings);
         self.stored.role.start_count += 1;
-        self.broker =
-            Broker::with_options(self.now, self.settings.clone(), self.options, &self.stored, 7);
+        self.broker = Broker::new(self.now, self.settings.clone(), &self.stored, 7);
         self.trace_checker.add_known(self.stored.messages.keys());
         self.holds_commits = false;
         self.pending_commit = None;

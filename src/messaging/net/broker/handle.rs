@@ -22,7 +22,7 @@ use super::tasks::Tasks;
 use crate::balancer::CHECK_CLIENT;
 use crate::broker::StateChange;
 use crate::broker::durable::StoredState;
-use crate::broker::{CoreOptions, Event, Input, Settings, Status};
+use crate::broker::{Event, Input, Settings, Status};
 use crate::mqtt::ClientId;
 use crate::mqtt::Topic;
 use crate::net::clock::Clock;
@@ -55,6 +55,10 @@ pub struct StartOptions {
     /// Replaces the addresses that bridges dial.
     pub route: Route,
     pub on_event: EventHandler,
+    pub on_change: Option<StateHandler>,
+    /// Where clients with `protocol text` wait while the broker is a standby. Their listeners may
+    /// belong to a cable.
+    pub text_hold: Option<Arc<TextHold>>,
 }
 
 impl StartOptions {
@@ -71,6 +75,8 @@ impl StartOptions {
             clock: Clock::start(),
             route: Box::new(|_, _| None),
             on_event: Box::new(|_, _, _| {}),
+            on_change: None,
+            text_hold: None,
         }
     }
 }
@@ -118,19 +124,6 @@ impl BrokerHandle {
     /// # Errors
     /// When a listener cannot be used, or the store's thread cannot be started.
     pub fn start(options: StartOptions) -> io::Result<Self> {
-        Self::start_with(options, CoreOptions::default(), None, None)
-    }
-
-    /// Starts a broker as [`Self::start`] does. `text_hold` is where clients with `protocol text`
-    /// wait while the broker is a standby. It is given apart, as their listeners may belong to a
-    /// cable.
-    #[doc(hidden)]
-    pub fn start_with(
-        options: StartOptions,
-        core: CoreOptions,
-        text_hold: Option<Arc<TextHold>>,
-        on_change: Option<StateHandler>,
-    ) -> io::Result<Self> {
         let addresses = options.listeners.iter().map(TcpListener::local_addr);
         let addresses = addresses.collect::<io::Result<_>>()?;
         let mut translators = options.translators.into_iter();
@@ -159,21 +152,15 @@ impl BrokerHandle {
             max_packet_size: options.settings.limits.max_packet_size,
             passwords: Arc::new(PasswordChecker::new(Arc::clone(&options.settings.access))),
             // A broker that computes clears a message only when it is written.
-            high_water: if core.work.is_some() { 0 } else { HIGH_WATER_BYTES },
-            broker: Replica::with_options(
-                now,
-                options.settings,
-                core,
-                options.stored_state,
-                options.seed,
-            ),
+            high_water: if options.settings.work.is_some() { 0 } else { HIGH_WATER_BYTES },
+            broker: Replica::new(now, options.settings, options.stored_state, options.seed),
             clock: options.clock,
             route: options.route,
-            text_hold: text_hold.map(HoldSwitch),
+            text_hold: options.text_hold.map(HoldSwitch),
             bridge_tls,
             store,
             on_event: without_health_checks(options.on_event),
-            on_change: on_change.map(|handler| (StateObserver::default(), handler)),
+            on_change: options.on_change.map(|handler| (StateObserver::default(), handler)),
             changed,
             inbox,
             internal_sender: internal_sender.clone(),

@@ -17,8 +17,7 @@ use crate::broker::durable::StoredRole;
 use crate::broker::inventory::Inventory;
 use crate::broker::status::Role;
 use crate::broker::{
-    Broker, ConnId, CoreOptions, Event, Input, MessageId, Output, Record, Settings, Standby,
-    Status, StoredState,
+    Broker, ConnId, Event, Input, MessageId, Output, Record, Settings, Standby, Status, StoredState,
 };
 
 /// A takeover adds so many starts that the numbers of messages of both machines stay different.
@@ -35,7 +34,6 @@ const NEVER_CONFIRMED: u64 = u64::MAX;
 #[derive(Debug, Clone)]
 pub struct Pair {
     settings: Settings,
-    core: CoreOptions,
     options: Standby,
     seed: u64,
     now: Duration,
@@ -174,7 +172,6 @@ impl Pair {
     pub(super) fn new(
         now: Duration,
         settings: Settings,
-        core: CoreOptions,
         options: Standby,
         state: StoredState,
         seed: u64,
@@ -184,7 +181,6 @@ impl Pair {
             state.role.is_standby || options.is_standby && state.role.taken_over_after.is_none();
         Self {
             settings,
-            core,
             seed,
             now,
             ahead: Duration::ZERO,

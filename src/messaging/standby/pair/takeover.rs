@@ -119,7 +119,7 @@ impl Pair {
         let now = self.now + self.ahead;
         let seed = self.seed ^ u64::from(self.state.role.start_count);
         let settings = self.settings.clone();
-        self.broker = Some(Broker::with_options(now, settings, self.core, &self.state, seed));
+        self.broker = Some(Broker::new(now, settings, &self.state, seed));
         let reason = self.disk_full.clone();
         self.forward(Input::StoreFull { reason });
     }

@@ -74,7 +74,7 @@ fn simulate_boards(boards: usize) -> anyhow::Result<Duration> {
     let mut world = World::new(Arc::clone(&system), 1).map_err(|why| anyhow!(why))?;
     let mut script = ScriptRun::begin(&mut world, None)?;
     script.play(system.steps.clone())?;
-    let (report, _) = script.report_on(&system)?;
+    let report = script.report_on(&system)?;
     ensure!(report.passed, "the run of {boards} boards has failed");
     Ok(started.elapsed())
 }

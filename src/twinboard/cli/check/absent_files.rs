@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinboard_configuration::compat::markers::is_about_unreadable;
 use twinboard_configuration::lint::{Finding, Fix, Severity};
 use twinboard_execution::report::findings::Entry;
 use twinboard_messaging::text::{counted, visible};
@@ -38,7 +37,7 @@ impl AbsentFiles {
         let place = |finding: &Finding| (finding.file.clone(), finding.line);
         let taken = found.extract_if(.., |(finding, _)| {
             finding.severity > Severity::Note
-                && is_about_unreadable(&finding.message)
+                && finding.is_about_unreadable
                 && absent.contains_key(&place(finding))
         });
         let by_place: BTreeMap<_, _> =
@@ -49,6 +48,7 @@ impl AbsentFiles {
         let paths: Vec<_> = paths.map(|path| visible(format!("`{path}`"))).collect();
         let finding = Finding {
             severity: Severity::Warning,
+            is_about_unreadable: false,
             message: format!(
                 "{} for TLS or logins cannot be read here",
                 counted(paths.len(), "file")

@@ -14,7 +14,6 @@
 use std::collections::BTreeSet;
 
 use annotate_snippets::{AnnotationKind, Level, Origin, Renderer, Snippet};
-use twinboard_configuration::compat::markers::is_about_unreadable;
 use twinboard_configuration::conf::mosquitto::{Config, Document};
 use twinboard_configuration::conf::site::{Location, Site, Source};
 use twinboard_configuration::lint::losses::Losses;
@@ -55,7 +54,7 @@ pub(super) fn print(mut found: Vec<Found>, advised: &Advised, allowed: usize, re
     let nodes: Vec<_> = checked.systems.iter().flat_map(|system| &system.nodes).collect();
     let ignored = take_ignored_lines(&mut found, &nodes);
     found.sort_by_key(|(finding, _)| finding.harm());
-    let unreadable = found.iter().filter(|(finding, _)| is_about_unreadable(&finding.message));
+    let unreadable = found.iter().filter(|(finding, _)| finding.is_about_unreadable);
     let unreadable = unreadable.map(|(finding, _)| (finding.file.clone(), finding.line)).collect();
     let absent = AbsentFiles::take(&mut found, checked);
     let mut findings: Vec<_> = found.iter().map(|(finding, _)| finding.clone()).collect();
@@ -107,9 +106,8 @@ fn take_ignored_lines(found: &mut Vec<Found>, nodes: &[&Node]) -> Option<String>
         .map(|node| &node.conf)
         .filter(|conf| conf.site().is_some() && conf.settings.limits.like_mosquitto);
     let files: BTreeSet<_> = confs.clone().flat_map(Config::files).collect();
-    let plugins: BTreeSet<_> = confs
-        .flat_map(|conf| conf.origins.settings.plugins.iter().map(|plugin| conf.at(plugin.line)))
-        .collect();
+    let plugins: BTreeSet<_> =
+        confs.flat_map(|conf| conf.plugins.iter().map(|plugin| conf.at(plugin.line))).collect();
     let ignored = found.extract_if(.., |(finding, _)| {
         finding.is_ignored_line() && files.contains(finding.file.as_str())
     });
@@ -249,7 +247,7 @@ fn missing_tls_files(checked: &Checked) -> BTreeSet<(&String, Option<usize>)> {
             .any(|entry| entry.option.is_some_and(|option| option.is_for_tls))
     };
     mistakes
-        .filter(|mistake| is_about_unreadable(&mistake.message) && is_for_tls(&mistake.text))
+        .filter(|mistake| mistake.is_about_unreadable && is_for_tls(&mistake.text))
         .map(|mistake| (&mistake.file, mistake.line))
         .collect()
 }
@@ -348,6 +346,8 @@ mod tests {
             message,
             why: "",
             fix,
+            is_about_unreadable: false,
+            stops_old_mosquitto: false,
         }];
         let text = annotated(
             &findings::entries([(&found[0], Likeness::Words)]).0[0],

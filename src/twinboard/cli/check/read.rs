@@ -291,6 +291,8 @@ mod tests {
                 message: String::new(),
                 why: "",
                 fix: String::new(),
+                is_about_unreadable: false,
+                stops_old_mosquitto: false,
             };
             assert_eq!(checked.quote(&finding).as_deref(), quoted);
         }

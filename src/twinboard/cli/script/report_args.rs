@@ -13,12 +13,12 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use time::UtcOffset;
-use twinboard_configuration::conf::secrets::{NOTICE, Secrets};
+use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::system::System;
 use twinboard_execution::report::detail::{Detail, Topology};
 use twinboard_execution::report::history::RunHistory;
 use twinboard_execution::report::jsonl::Header;
-use twinboard_execution::report::{Report, Supplement, html, junit, message_path};
+use twinboard_execution::report::{self, Report, html, junit, message_path};
 use twinboard_execution::verdict::Ruling;
 
 use super::real_system::RealSystem;
@@ -90,7 +90,7 @@ impl ReportArgs {
     /// packets are missing in the trace.
     pub(in crate::cli) fn show(
         &self,
-        (mut report, supplement): (Report, Supplement),
+        mut report: Report,
         system: &System,
         real: &RealSystem,
         history: Option<RunHistory>,
@@ -98,14 +98,13 @@ impl ReportArgs {
     ) -> anyhow::Result<ExitCode> {
         real.judge(&mut report);
         let width = if self.output.is_none() { terminal::width() } else { None };
-        let secrets = supplement.secrets.clone();
-        self.write(&mut report, system, secrets, history, offset, |format, report| match format {
+        self.write(&mut report, system, history, offset, |format, report| match format {
             Format::Text => {
-                format!("{}{}\n", report.text_with(&supplement, width).trim_end(), real.caveat())
+                format!("{}{}\n", report.text_within(width).trim_end(), real.caveat())
             }
-            Format::Json => report.json_with(&supplement),
-            Format::Junit => junit::xml_with(report, &supplement.account),
-            Format::Html => html::page_of_run(report, &supplement.account, offset),
+            Format::Json => report::json(report),
+            Format::Junit => junit::xml(report),
+            Format::Html => html::page(report, offset),
         })?;
         Ok(exit_code(report.ruling()))
     }
@@ -127,7 +126,6 @@ impl ReportArgs {
         &self,
         report: &mut Report,
         system: &System,
-        mut secrets: Secrets,
         history: Option<RunHistory>,
         offset: UtcOffset,
         render: impl FnOnce(Format, &Report) -> String,
@@ -137,6 +135,7 @@ impl ReportArgs {
             report.detail =
                 history.as_ref().map(|history| Detail::new(&system.title, topology, history));
         }
+        let mut secrets = report.secrets.clone();
         let mut text = secrets.hide_in_report(&render(self.report, report));
         let mut paths = String::new();
         if let Some(mut history) = history

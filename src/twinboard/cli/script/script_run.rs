@@ -9,9 +9,7 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use twinboard_configuration::conf::scenario::{BreachKind, Condition, Expectation, Step};
 use twinboard_configuration::system::{HostName, System};
-use twinboard_execution::report::{
-    ExpectationReport, Report, StepReport, Supplement, VerdictReport,
-};
+use twinboard_execution::report::{ExpectationReport, Report, StepReport, VerdictReport};
 use twinboard_execution::run::explore::Attempt;
 use twinboard_execution::run::player::{Progress, ScriptPlayer, ScriptTarget};
 use twinboard_execution::world::reading::conduct::Standing;
@@ -128,10 +126,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
     }
 
     /// Makes the report on a run of this system, with its expectations.
-    pub(in crate::cli) fn report_on(
-        mut self,
-        system: &System,
-    ) -> Result<(Report, Supplement), T::Error> {
+    pub(in crate::cli) fn report_on(mut self, system: &System) -> Result<Report, T::Error> {
         self.wait_for_programs()?;
         self.report(system.name.clone(), &system.expectations, &system.breaches, SETTLE_TIME)
     }
@@ -170,7 +165,7 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         expectations: &[Expectation],
         breaches: &[BreachKind],
         settle: Duration,
-    ) -> Result<(Report, Supplement), T::Error> {
+    ) -> Result<Report, T::Error> {
         if let Some(spinner) = &self.spinner {
             spinner.set_prefix("wait for the last messages");
         }
@@ -199,17 +194,14 @@ impl<'a, T: ScriptTarget> ScriptRun<'a, T> {
         if !passed && self.spinner.is_some() {
             print_output(&outcome.snapshot);
         }
-        let report = Report {
+        Ok(Report {
             scenario,
             passed,
             seconds: self.seconds(),
-            findings: outcome.snapshot.system.findings.to_vec(),
             steps: self.steps,
             expectations,
-            verdict,
-            detail: None,
-        };
-        Ok((report, Supplement::of(&outcome.snapshot)))
+            ..Report::of(&outcome.snapshot, verdict)
+        })
     }
 }
 
@@ -304,7 +296,8 @@ pub(in crate::cli) fn print_output(snapshot: &Snapshot) {
 }
 
 /// The report of a random schedule. Its only expectation is that the system settles.
-pub(in crate::cli) fn attempt_report(system: &System, attempt: &Attempt) -> Report {
+pub(in crate::cli) fn attempt_report(end: &Snapshot, attempt: &Attempt) -> Report {
+    let breaches = &end.system.breaches;
     let what = "after all repairs, the system comes to rest".to_owned();
     let why = attempt.unsettled.clone();
     let steps = attempt.steps.iter().enumerate().map(|(index, step)| StepReport {
@@ -314,13 +307,10 @@ pub(in crate::cli) fn attempt_report(system: &System, attempt: &Attempt) -> Repo
         failed: None,
     });
     Report {
-        scenario: system.name.clone(),
-        passed: attempt.failures(&system.breaches).is_empty(),
+        passed: attempt.failures(breaches).is_empty(),
         seconds: attempt.lasted.as_secs_f64(),
-        findings: system.findings.to_vec(),
         steps: steps.collect(),
         expectations: vec![ExpectationReport { what, kept: why.is_none(), why }],
-        verdict: VerdictReport::from(&*attempt.verdict).expecting(&system.breaches),
-        detail: None,
+        ..Report::of(end, VerdictReport::from(&*attempt.verdict).expecting(breaches))
     }
 }

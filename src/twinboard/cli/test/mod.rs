@@ -19,7 +19,6 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
-use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_configuration::files::discover::add_env_file_to;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{HostName, NodeName};
@@ -146,16 +145,20 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     // Before the end of the world, so that the shutdown is not part of the trace.
     let history = trace_sink.finish();
     live.end();
-    let (mut report, remaining_text, secrets) = played?;
+    let (mut report, remaining_text) = played?;
     let results = &tester.results;
-    test.report_args.write(&mut report, &system, secrets, history, offset, |format, report| {
-        match format {
+    test.report_args.write(
+        &mut report,
+        &system,
+        history,
+        offset,
+        |format, report| match format {
             Format::Text => remaining_text,
             Format::Json => report::json(report),
             Format::Junit => trials::junit(report, results, &tester.plan.trials),
             Format::Html => trials::page(report, results, offset),
-        }
-    })?;
+        },
+    )?;
     Ok(match results.ruling() {
         TestRuling::Passed => ExitCode::SUCCESS,
         TestRuling::Failed | TestRuling::Interrupted | TestRuling::Error => ExitCode::FAILURE,
@@ -163,14 +166,14 @@ pub(crate) fn test(test: &Test, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     })
 }
 
-/// Plays the trials, and prints each outcome when it is known. Returns the report, the text of it
-/// that is still to be written, and the secrets of the run. With `prints_to_stdout`, the lines so far have gone to standard
+/// Plays the trials, and prints each outcome when it is known. Returns the report, and the text of
+/// it that is still to be written. With `prints_to_stdout`, the lines so far have gone to standard
 /// output, so that text has only the rest.
 fn play(
     target: &mut LiveTarget<'_>,
     tester: &mut Tester,
     prints_to_stdout: bool,
-) -> anyhow::Result<(Report, String, Secrets)> {
+) -> anyhow::Result<(Report, String)> {
     let spinner = terminal::spinner();
     let mut run = ScriptRun::begin(target, None)?;
     if let Some(why) = run.player.start_error() {
@@ -207,17 +210,18 @@ fn play(
     let snapshot = Arc::clone(&run.player.snapshot);
     tester.results.diagnoses = Arc::clone(&snapshot.lab.causes);
     let results = &tester.results;
-    let (report, _) = run.report("test".to_owned(), &[], &[], Duration::ZERO)?;
-    let report = trials::report(report, results);
+    let report = run.report("test".to_owned(), &[], &[], Duration::ZERO)?;
+    let mut report =
+        Report { secrets: results.secrets(&snapshot), ..trials::report(report, results) };
     if results.failure.is_some() {
         print_output(&snapshot);
     }
     let lines = trials::lines(results).into_iter().skip(if prints_to_stdout { printed } else { 0 });
     let text: String =
         lines.chain(trials::last_lines(&report, results)).map(|line| line + "\n").collect();
-    let mut secrets = results.secrets(&snapshot);
     let width = terminal::width().filter(|_| prints_to_stdout);
-    Ok((report, output::wrapped(&secrets.hide_in_report(&text), width), secrets))
+    let text = output::wrapped(&report.secrets.hide_in_report(&text), width);
+    Ok((report, text))
 }
 
 impl Test {

@@ -140,7 +140,7 @@ impl Replication {
     pub(crate) fn title(system: &System, cable: &CableName) -> &'static str {
         let computes = system.brokers().any(|(.., broker)| {
             broker.settings.standby.as_ref().is_some_and(|it| it.cable == cable.as_str())
-                && broker.conf.origins.settings.core.work.is_some()
+                && broker.settings.work.is_some()
         });
         if computes { "replication: copy, clear" } else { "replication" }
     }

@@ -84,7 +84,7 @@ pub(super) fn check_numbers(cx: &ViewContext, missed: &Misses) -> Result<(), Str
         let shown = sum(&text, &["# message missed", "# messages missed"]);
         ensure(shown == own.map(|(_, count)| count).sum::<u64>(), &text)?;
     }
-    check_report(&VerdictReport::from(&*cx.verdict).text_with(account, None), missed)?;
+    check_report(&VerdictReport::from(&*cx.verdict).text_within(account, None), missed)?;
 
     let of_miss = [Cause::CleanSession, Cause::Qos0Subscription, Cause::Qos0Message];
     for mistake in cx.lab.mistakes.iter().filter(|it| of_miss.contains(&it.cause)) {

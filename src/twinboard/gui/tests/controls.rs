@@ -216,6 +216,8 @@ fn findings_are_collapsed_at_first() {
         message: String::from("it circulates forever"),
         why: "",
         fix: String::from("take a bridge away"),
+        is_about_unreadable: false,
+        stops_old_mosquitto: false,
     };
     Arc::make_mut(&mut snapshot.system).findings = [finding].into();
     let mut app = TestApp::new(&snapshot);

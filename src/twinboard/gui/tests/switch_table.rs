@@ -142,8 +142,11 @@ fn check_texts(lab: &mut SimLab, case: &str, texts: &[(&str, bool)]) {
     let why: Vec<_> = dialog.take_while(|it| !it.starts_with("The same restart")).collect();
     let end = lab.execute(Command::Judge).snapshot();
     let missed = end.lab.account.exceptions(&[Outcome::Missed]);
-    let report: Vec<_> =
-        missed.iter().map(|(_, miss)| miss.why()).chain(end.verdict.notes.clone()).collect();
+    let report: Vec<_> = missed
+        .iter()
+        .map(|(_, miss)| miss.why())
+        .chain(end.verdict.notes.iter().map(ToString::to_string))
+        .collect();
     for (place, said) in [("window", window), ("Why?", why), ("report", report)] {
         for (text, is_said) in texts {
             assert_eq!(said.concat().contains(text), *is_said, "{case}, {place}, {text}: {said:?}");
@@ -444,7 +447,7 @@ fn a_state_that_is_lost_behind_a_balancer_has_its_cause() {
             .power("board1", false)
             .power("board1", true)
             .wait(Duration::from_secs(30));
-        let notes = lab.execute(Command::Judge).snapshot().verdict.notes.concat();
+        let notes = lab.execute(Command::Judge).snapshot().verdict.notes_text();
         assert!(notes.contains(cause), "{notes}");
     }
 }

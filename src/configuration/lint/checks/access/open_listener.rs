@@ -36,8 +36,7 @@ fn find(system: &System, found: &mut Findings) {
                 _ => "every client on the network".to_owned(),
             };
             let mut what = format!("port {port} accepts {clients} without a password");
-            if node.conf.origins.settings.plugins.iter().any(|plugin| !plugin.is_for_persistence())
-            {
+            if node.conf.plugins.iter().any(|plugin| !plugin.is_for_persistence()) {
                 what += ", unless a plugin refuses it";
             }
             found.add_corrected(
@@ -56,7 +55,7 @@ fn how_to_close(conf: &Config, reach: &ListenerReach, is_bridge_target: bool) ->
     let port = reach.listener.port;
     let access = conf.settings.access.at(Some(port));
     let has_users = access.users.is_some();
-    let login = conf.origins.access.logins.get(&reach.listener.line);
+    let login = conf.access_sources.logins.get(&reach.listener.line);
     let passwords = match login.map(|line| conf.at(*line)) {
         Some((file, line)) if has_users => {
             format!("change {file}:{line}, which allows anonymous clients, to `false`")
@@ -93,7 +92,7 @@ fn how_to_close(conf: &Config, reach: &ListenerReach, is_bridge_target: bool) ->
         ),
     };
     let place = if is_in_container && !has_users { " that the container can read" } else { "" };
-    let is_per_listener = conf.origins.access.per_listener.is_some() && !has_users;
+    let is_per_listener = conf.access_sources.per_listener.is_some() && !has_users;
     let each = if is_per_listener { ", below each such `listener`" } else { "" };
     let words = format!("{passwords}{place}{each}; then each client needs a login{rights}{more}");
     match login {

@@ -245,7 +245,7 @@ fn how_to_open(conf: &Config, reach: &ListenerReach) -> Correction {
         }
         _ => format!("in {}, add {lines}", conf.beginning().0),
     };
-    Correction { actions, words }
+    Correction { actions, ..Correction::by_hand(words) }
 }
 
 /// What is wrong with an address, and what to do.

@@ -6,7 +6,6 @@ use std::cmp::Reverse;
 
 use twinboard_messaging::mqtt::{Direction, QoS};
 
-use crate::compat::markers::stopping_old_mosquitto;
 use crate::conf::advice::bugs::{
     Bug, EXPIRED_BRIDGE, KEPT_MOUNT_POINT, NO_OFFLINE_QUEUES, SINGLE_HANDSHAKE, STALLED_BRIDGE,
     UNSAVED_BRIDGE,
@@ -49,46 +48,48 @@ fn find_refused_lines(system: &System, found: &mut Findings) {
     // If a container's image tells the version, the parser reports these options.
     for (conf, options) in of_nodes.chain(of_bridges).filter(|(conf, _)| conf.image().is_none()) {
         for (option, line) in options.iter().filter(|(option, _)| is_new_in_2_1(option)) {
-            let what = stopping_old_mosquitto(&format!("mosquitto 2.0 does not know `{option}`"));
+            let what = format!("mosquitto 2.0 does not know `{option}`, and does not start");
             let correction =
                 version_2_0::advice(option, *line, conf).followed_by(", or install mosquitto 2.1");
-            found.add_corrected(Severity::Note, conf.at(*line), what, (conf, correction));
+            found
+                .add_corrected(Severity::Note, conf.at(*line), what, (conf, correction))
+                .stops_old_mosquitto = true;
         }
     }
     for conf in confs(system) {
         if let Some(line) = conf.lines.options.get("max_keepalive")
-            && conf.origins.advice.has_short_max_keepalive
+            && conf.advice.has_short_max_keepalive
             && let Some(severity) =
                 severity_if(conf, |image| matches!(image, Image::V1 | Image::V2_0(..13)))
         {
             // [mosquitto's change log, 2.0.13]
-            let what = stopping_old_mosquitto(
-                "mosquitto before 2.0.13 refuses a `max_keepalive` below 10",
-            );
+            let what =
+                "mosquitto before 2.0.13 refuses a `max_keepalive` below 10, and does not start";
             let fix = "write at least 10, or remove the line for no limit";
-            found.add(severity, conf.at(*line), what, fix);
+            found.add(severity, conf.at(*line), what, fix).stops_old_mosquitto = true;
         }
     }
     for link in links(system) {
         let Some(severity) = severity_if(link.conf, |image| image != Image::V2_1) else { continue };
         for (rule, line) in link.rules().filter(|(rule, _)| rule.pattern().contains(' ')) {
-            let what = stopping_old_mosquitto(&format!(
-                "mosquitto before 2.1 does not accept a topic with a space, such as `{}`",
+            let what = format!(
+                "mosquitto before 2.1 does not accept a topic with a space, such as `{}`, and does \
+                 not start",
                 rule.pattern()
-            ));
+            );
             found.add(
                 severity,
                 link.at(line.line),
                 what,
                 "write `+` in place of that topic level, choose a topic without a space, or install mosquitto 2.1",
-            );
+            ).stops_old_mosquitto = true;
         }
     }
 }
 
 /// Whether mosquitto can run with this file.
 fn may_be_mosquitto(conf: &Config) -> bool {
-    conf.origins.deployment.other_broker.is_none() && !conf.is_only_for_twinboard()
+    conf.deployment.other_broker.is_none() && !conf.is_only_for_twinboard()
 }
 
 fn confs(system: &System) -> impl Iterator<Item = &Config> {
@@ -125,7 +126,7 @@ fn find_bugs(system: &System, found: &mut Findings) {
                 "install a newer mosquitto",
             );
         }
-        if let Some(line) = conf.origins.access.per_listener
+        if let Some(line) = conf.access_sources.per_listener
             && let Some(severity) = severity(&NO_OFFLINE_QUEUES, conf)
         {
             let what = format!("with `per_listener_settings true`, {NO_OFFLINE_QUEUES}");

@@ -12,7 +12,6 @@ use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Subscribe};
 use twinboard_messaging::mqtt::{ClientId, Packet, PacketId};
 
 use super::Walker;
-use crate::compat::markers::is_about_unreadable;
 use crate::experiment::net::{Net, Target};
 use crate::experiment::stand_in;
 use crate::lint::routing::examples::max_depth;
@@ -168,7 +167,7 @@ impl<'a> Walker<'a> {
         for (site, node) in self.system.nodes.iter().enumerate() {
             let conns = node.clients.iter().enumerate().map(|(number, client)| {
                 let (username, port) =
-                    node.conf.origins.programs.logins.get(&client.id).cloned().unwrap_or_default();
+                    node.conf.programs.logins.get(&client.id).cloned().unwrap_or_default();
                 let connect = Connect {
                     client_id: ClientId::new(&client.id),
                     clean_start: true,
@@ -239,11 +238,11 @@ fn is_access_unknown(system: &System, node: &Node) -> bool {
     // Listeners on one port have the rules of the last one here.
     let ports: BTreeSet<_> = node.conf.listeners.iter().map(|listener| listener.port).collect();
     ports.len() < node.conf.listeners.len() && !node.conf.settings.access.by_port.is_empty()
-        || !node.conf.origins.access.half_certificates.is_empty()
+        || !node.conf.access_sources.half_certificates.is_empty()
         || node.conf.has_security_plugin()
         || options.iter().any(|option| node.conf.lines.options.contains_key(option))
         || mistakes.any(|mistake| {
             ["password_file", "acl_file"].iter().any(|option| mistake.text.starts_with(option))
-                && is_about_unreadable(&mistake.message)
+                && mistake.is_about_unreadable
         })
 }

@@ -116,7 +116,7 @@ fn a_message_that_the_ledger_has_had_to_forget_is_not_said_to_be_from_before_the
     assert!(trace.ledger.account().has_reason(Reason::Doubt(Doubt::Forgotten)));
     assert_eq!(trace.ledger.diagnoses()[0].cause, Cause::Rumqttd(RumqttdLimit::Backlog));
     trace.deliver(subscriber, 1, &payload(0));
-    let notes = trace.verdict_so_far().notes.concat();
+    let notes = trace.verdict_so_far().notes_text();
     assert!(notes.contains("not found among") && !notes.contains("before this trace"), "{notes}");
 }
 

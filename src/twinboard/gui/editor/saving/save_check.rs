@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use twinboard_configuration::compat::markers::is_about_unreadable;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::save::in_place::{line_in_original, merge};
 use twinboard_configuration::files::save::machines::FOLDER;
@@ -39,10 +38,10 @@ pub(super) fn check(folder: &Folder) -> Vec<Checked> {
     let machine_files = machine_files_of(folder, &texts);
     let system = lint::System::of_project(&folder.machine_project());
     // A file that cannot be read here, such as the user's certificate, may exist on the machine.
-    let is_wanted = |finding: &Finding| !is_about_unreadable(&finding.message);
+    let is_wanted = |finding: &Finding| !finding.is_about_unreadable;
     let found = lint::examine(&system, lint::Depth::Fixes, is_wanted).found;
     let all = found.into_iter().map(|(mut finding, fix)| {
-        if finding.stops_old_mosquitto() {
+        if finding.stops_old_mosquitto {
             finding.severity = Severity::Warning;
         }
         let fixed = fix.as_ref().and_then(|fix| apply(fix, &machine_files));

@@ -244,8 +244,8 @@ impl NodeCard {
             self.remarks.insert(0, format!("{name}, port {}", broker.port));
         }
         let snapshot = sources.cx;
-        let more = parts::broker(&snapshot.system, &host.name).map(|it| &it.conf.origins.settings);
-        let text_listener = more.and_then(|more| more.text_listeners.first());
+        let configured = parts::broker(&snapshot.system, &host.name);
+        let text_listener = configured.and_then(|it| it.text_listeners.first());
         if let Some(port) = text_listener.and_then(|at| http::port(snapshot, &host.name, *at))
             && port != broker.port
         {
@@ -261,7 +261,7 @@ impl NodeCard {
             self.state = (texts[0].clone(), level);
             self.lines.push(Line::State(texts, level));
         }
-        if let Some(work) = more.and_then(|more| more.core.work) {
+        if let Some(work) = configured.and_then(|it| it.settings.work) {
             self.lines.push(Line::State(standby::backlog(snapshot, host, work), Level::Normal));
         }
         if let Some(trouble) = host.disk_trouble() {

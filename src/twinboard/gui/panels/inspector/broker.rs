@@ -44,8 +44,7 @@ pub(super) fn show_state(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, bro
     let settings = parts::broker(&snapshot.system, &board.name);
     let transports = settings.into_iter().flat_map(|broker| &broker.transports);
     for (index, transport) in transports.enumerate().skip(1) {
-        let is_text = settings
-            .is_some_and(|broker| broker.conf.origins.settings.text_listeners.contains(&index));
+        let is_text = settings.is_some_and(|broker| broker.text_listeners.contains(&index));
         let protocol = match transport.protocol {
             _ if is_text => "lines of text",
             Protocol::Mqtt => "MQTT",
@@ -109,10 +108,8 @@ pub(super) fn show_sections(
     if runs && controls::section(ui, "sessions", &title, !parts::has_any(&cx.system)) {
         sessions(ui, cx, host, broker, outbox);
     }
-    let Some(conf) = parts::broker(&cx.system, &host.name).map(|broker| &broker.conf) else {
-        return;
-    };
-    let ports = &conf.origins.deployment.reach;
+    let Some(configured) = parts::broker(&cx.system, &host.name) else { return };
+    let (conf, ports) = (&configured.conf, &configured.reach);
     let is_unusual = ports.iter().any(|port| port.from_network || !port.from_machine);
     if controls::section(ui, "reach", "Who can reach it", is_unusual) {
         reach(ui, ports);

@@ -158,8 +158,8 @@ pub(super) fn check_retained(run: &Run, lab: &Lab) -> Result<(), Falsehood> {
     let mut bridges = system.brokers().flat_map(|(.., broker)| &broker.settings.bridges);
     let has_peers = bridges.any(|bridge| bridge.peer);
     let verdict = run.world.verdict();
-    let breaches = verdict.breaches.iter().map(|breach| &breach.description);
-    let findings: Vec<_> = breaches.chain(&verdict.notes).collect();
+    let breaches = verdict.breaches.iter().map(|breach| breach.description.clone());
+    let findings: Vec<_> = breaches.chain(verdict.notes.iter().map(ToString::to_string)).collect();
     for (_, host, _) in system.brokers() {
         let origin = broker_name(system, &host.name);
         for (topic, payload) in retained_at(&origin) {

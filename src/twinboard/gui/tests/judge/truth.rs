@@ -613,7 +613,7 @@ impl Truth {
     /// ten new ones, and for the counter's window behind them. Zero for other brokers.
     pub(super) fn backlog_time(&self) -> Duration {
         let brokers = self.system.brokers();
-        let work = brokers.filter_map(|(.., broker)| broker.conf.origins.settings.core.work).max();
+        let work = brokers.filter_map(|(.., broker)| broker.settings.work).max();
         let count = self.most_restored + 10 + usize::from(MAX_IN_FLIGHT);
         work.unwrap_or_default().1 * u32::try_from(count).expect("a small number")
     }

@@ -1,32 +1,14 @@
 //! Maps each line of a config file that was joined with its included files back to where it was
 //! written, for messages.
 
-pub(crate) mod outside;
-mod private_data;
-
-use self::outside::Outside;
-use self::private_data::{AccessSources, Advice, Deployment, MoreSettings, Programs, Unread};
 use crate::conf::error::Mistake;
 
 /// Where a configuration comes from: the file and the line behind each line of the joined text.
-///
-/// It also carries the private data of `Config` and `ConfText`, which are released and so cannot
-/// get new fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Origins {
     parts: Vec<Part>,
     /// If the text is not a file of its own, the line at which all its mistakes are reported.
     only_line: Option<usize>,
-    #[doc(hidden)]
-    pub settings: MoreSettings,
-    #[doc(hidden)]
-    pub access: AccessSources,
-    pub(crate) unread: Unread,
-    pub(crate) outside: Outside,
-    pub(crate) advice: Advice,
-    #[doc(hidden)]
-    pub deployment: Deployment,
-    pub(crate) programs: Programs,
 }
 
 /// Consecutive lines of the joined text that come from one file.
@@ -69,11 +51,8 @@ impl Origins {
         self.parts = parts.collect();
     }
 
-    /// Makes messages about any line of the file `main` point to `line`.
-    pub(crate) fn place_all(&mut self, main: &str, line: usize) {
-        for allowed in self.advice.allowed.iter_mut().filter(|allowed| allowed.file == main) {
-            allowed.line = line;
-        }
+    /// Makes messages about any line of the main file point to `line`.
+    pub(super) fn place_all(&mut self, line: usize) {
         self.only_line = Some(line);
     }
 

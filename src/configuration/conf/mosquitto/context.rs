@@ -1,48 +1,12 @@
-//! What is known about a broker beyond the public fields of its `Config`, grouped by subject. Line
-//! numbers count through the joined text.
+//! What a [`Config`](super::Config) knows besides the values of its options: which lines have
+//! decided something, and where the real broker runs. Line numbers count through the joined text.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use twinboard_messaging::broker::CoreOptions;
-
 use crate::conf::advice::allow::AllowedLine;
-use crate::conf::advice::correction::Corrections;
-use crate::conf::mosquitto::plugin::Plugin;
 use crate::conf::reach::ListenerReach;
 use crate::conf::site::{Image, Site};
-
-/// The values of the options for which the released settings types have no field.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct MoreSettings {
-    /// The listeners with `protocol text`, by their indexes in the configuration.
-    pub text_listeners: BTreeSet<usize>,
-    /// Whether the clients of text listeners can connect while the broker is a standby.
-    pub holds_text_clients: bool,
-    pub core: CoreOptions,
-    /// `MQTT_BROKER_ENABLED=false`, which no reload can change.
-    pub is_disabled: bool,
-    pub plugins: Vec<Plugin>,
-}
-
-impl MoreSettings {
-    /// The options that Twinboard's broker applies.
-    pub(crate) fn for_broker(&self) -> Self {
-        Self { plugins: Vec::new(), ..self.clone() }
-    }
-
-    /// The options that have other values in `other`. Each needs a restart.
-    pub fn changed_options(&self, other: &Self) -> Vec<&'static str> {
-        let Self { text_listeners, holds_text_clients, core, is_disabled: _, plugins: _ } = self;
-        let all = [
-            ("protocol", *text_listeners != other.text_listeners),
-            ("hold_text_clients", *holds_text_clients != other.holds_text_clients),
-            ("work_ms", core.work != other.core.work),
-        ];
-        all.into_iter().filter(|(_, differs)| *differs).map(|(option, _)| option).collect()
-    }
-}
 
 /// The lines and files that decide who can connect.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -60,8 +24,6 @@ pub struct AccessSources {
     pub half_certificates: BTreeMap<usize, usize>,
     /// The names of the password files and ACLs, as mistakes have them.
     pub files: BTreeSet<String>,
-    /// The texts of the password files and ACLs that may be on no disk, by their names.
-    pub unsaved: BTreeMap<String, String>,
 }
 
 /// The lines whose effect is not known.
@@ -74,12 +36,11 @@ pub(crate) struct Unread {
     pub options: Vec<(usize, String)>,
 }
 
-/// Which findings the user has silenced, and how mistakes can be fixed.
+/// Which findings the user has silenced, and what else advice must know.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Advice {
     /// What the comments in all files of the broker allow, also in its ACL and its compose file.
     pub allowed: Vec<AllowedLine>,
-    pub corrections: Corrections,
     /// The line of `log_dest file`. The line numbers of the options have only the last `log_dest`.
     pub log_file_line: Option<usize>,
     /// Whether `max_keepalive` is below 10. The settings lack the value for a version that ignores it.
@@ -97,10 +58,7 @@ pub struct Deployment {
     pub other_broker: Option<&'static str>,
     /// Whether the file only describes a broker that runs outside the lab.
     pub is_external: bool,
-    /// Whether rumqttd runs as it is, even with `persistence true`.
-    pub is_without_journal: bool,
-    /// The authority of its certificate, if it runs outside the lab and has TLS.
-    pub cafile: Option<PathBuf>,
+    /// Who can reach the listeners of a scenario's board.
     pub reach: Vec<ListenerReach>,
 }
 
