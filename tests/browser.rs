@@ -17,9 +17,9 @@ use eframe::CreationContext;
 use egui_kittest::Harness;
 use egui_kittest::kittest::Queryable as _;
 use serde_json::{Value, json};
-use twinboard::gui::{Browser, Page};
-use twinboard::run::spec::RunSpec;
-use twinboard::run::timeline::Timeline;
+use twinboard::executables::{Browser, Page};
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::run::timeline::Timeline;
 
 /// How long the page may take for anything. Continuous integration has a slow machine without a graphics card.
 const TIMEOUT: Duration = Duration::from_secs(120);

@@ -2,11 +2,10 @@
 //! scenarios, makes a [`system::System`] of them, and finds their problems.
 //!
 //! It starts no system, and knows no trace and no window. Programs use the crate `twinboard`, which
-//! re-exports what is released; nothing else here is promised to stay.
+//! lists the promised names. This crate is internal.
 
 #![warn(unreachable_pub)]
 
-pub mod compat;
 pub mod conf;
 pub mod experiment;
 pub mod files;

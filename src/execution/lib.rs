@@ -1,12 +1,11 @@
 //! Runs Twinboard's systems, in real or simulated time, and judges what happened: worlds, traces,
 //! verdicts, scripts and reports.
 //!
-//! It knows no window and no command line. Programs use the crate `twinboard`, which re-exports
-//! what is released; nothing else here is promised to stay.
+//! It knows no window and no command line. Programs use the crate `twinboard`, which lists the
+//! promised names. This crate is internal.
 
 #![warn(unreachable_pub)]
 
-mod compat;
 #[cfg(feature = "live")]
 pub mod engine;
 pub mod report;

@@ -2,7 +2,7 @@
 //! brokers, the programs of the boards, cables and balancers, with their sockets and disks.
 //!
 //! It knows no config file, no whole system and no window. Programs use the crate `twinboard`, which
-//! re-exports what is released; nothing else here is promised to stay.
+//! lists the promised names. This crate is internal.
 
 #![warn(unreachable_pub)]
 

@@ -3,6 +3,13 @@
 //! One program starts real brokers, joins them by bridges, opens the windows of simulated boards, lets a
 //! person click sensors and break things, and says what was lost, duplicated or restored.
 //!
+//! This crate is also a library. Without its default feature `live`, it needs no sockets, disks or threads.
+//!
+//! ```toml
+//! [dependencies]
+//! twinboard = { path = "../twinboard" } # a clone of the repository
+//! ```
+//!
 //! # An example
 //!
 //! This opens the built-in dual board in simulated time, clicks a sensor while the bridge is cut, and asks what was lost.
@@ -51,38 +58,133 @@
 //! | use a broker without sockets | [`broker::Broker`], [`broker::Settings`], [`broker::Input`], [`broker::Output`] |
 //! | work with MQTT | [`mqtt::Topic`], [`mqtt::Filter`], [`mqtt::QoS`], [`mqtt::Message`], [`mqtt::Packet`], [`mqtt::codec`] |
 //!
-//! The other public items are the parts of these. Hidden items serve Twinboard's own crates, and can change in any version.
+//! # What may change
+//!
+//! The names in this table keep their paths, and the example keeps working. Their types may gain fields and variants, and lose what
+//! Twinboard itself does not use. The other items here are only what their signatures need. The crates `twinboard-messaging`,
+//! `twinboard-configuration` and `twinboard-execution` are internal, and can change in any version.
+//!
 //! For those who change the code, `assets/manual/architecture.md` in the repository has a map.
 
 #![warn(unreachable_pub)]
 
 #[cfg(feature = "live")]
-pub mod bench;
+mod bench;
 #[cfg(feature = "live")]
-pub mod cli;
-mod compat;
-pub mod gui;
+mod cli;
+mod gui;
 #[cfg(test)]
 #[path = "../../tests/testing/mod.rs"]
 mod testing;
 #[cfg(feature = "live")]
-pub mod tui;
+mod tui;
 
-// The released modules of the lower crates. This crate's own code imports them from there.
-#[doc(inline)]
-pub use twinboard_configuration::{conf, lint, system};
-#[cfg(feature = "live")]
-#[doc(inline)]
-pub use twinboard_execution::engine;
-#[doc(inline)]
-pub use twinboard_execution::{report, run, trace, verdict, world};
-#[doc(inline)]
-pub use twinboard_messaging::{balancer, broker, cable, mqtt, program, standby};
+/// What `main.rs` and `web.rs` need.
 #[doc(hidden)]
-pub use twinboard_messaging::{defect, random};
-#[cfg(feature = "live")]
-#[doc(inline)]
-pub use twinboard_messaging::{net, store};
+pub mod executables {
+    #[cfg(feature = "live")]
+    pub use crate::cli::run;
+    pub use crate::gui::{Browser, Files, Page};
+}
+
+/// An MQTT broker without sockets: it takes inputs, and returns outputs.
+pub mod broker {
+    pub use twinboard_messaging::broker::{
+        Address, BridgeCommand, BridgeNumber, BridgeSettings, Broker, Commit, ConnId, Event, Input,
+        Limits, Output, Settings, Status, StoredState,
+    };
+}
+
+/// The faults of the connection between a client and its broker.
+pub mod cable {
+    pub use twinboard_messaging::cable::{CableCommand, Direction, Fault};
+}
+
+/// Reads scenarios and config files.
+pub mod conf {
+    pub use twinboard_configuration::conf::scenario::{Expectation, Step, StepAction};
+    pub use twinboard_configuration::conf::{ConfError, Mistake, MistakeKind};
+    pub use twinboard_configuration::files::folder::{CheckedScenario, Folder};
+
+    /// Config files in mosquitto's format.
+    pub mod mosquitto {
+        pub use twinboard_configuration::conf::mosquitto::Config;
+    }
+}
+
+/// Finds problems in scenarios and config files, as `twinboard check` does.
+pub mod lint {
+    pub use twinboard_configuration::lint::{
+        Check, Finding, Route, Severity, System, check_confs, check_scenario, explain, routes,
+    };
+}
+
+/// Topics, messages and packets of MQTT 3.1, 3.1.1 and 5.
+pub mod mqtt {
+    pub use twinboard_messaging::mqtt::{
+        ClientId, Filter, Message, Packet, PacketId, QoS, Topic, codec, packet,
+    };
+}
+
+/// The result of a run, for people and for programs.
+pub mod report {
+    pub use twinboard_execution::report::{Report, VerdictReport};
+}
+
+/// Plays scripts and random schedules.
+pub mod run {
+    pub use twinboard_execution::run::explore;
+
+    /// Plays a script in a live or a simulated world.
+    pub mod player {
+        pub use twinboard_execution::run::player::{Outcome, ScriptPlayer, ScriptTarget};
+    }
+
+    /// All that is needed to repeat a simulated run.
+    pub mod spec {
+        pub use twinboard_execution::run::spec::{RunSpec, RunSpecError};
+    }
+
+    /// A simulated run that can go back in time.
+    pub mod timeline {
+        pub use twinboard_execution::run::timeline::Timeline;
+    }
+}
+
+/// A system of boards, brokers and programs, and the commands that act on it.
+pub mod system {
+    pub use twinboard_configuration::system::{
+        Action, BridgeName, CableName, Command, DiskFault, HostName, NodeName, System,
+    };
+}
+
+/// The record of all that happens in a world.
+pub mod trace {
+    pub use twinboard_execution::trace::{Entry, Event};
+}
+
+/// Says whether the promises of MQTT were kept.
+pub mod verdict {
+    pub use twinboard_execution::verdict::{Breach, Counts, Note, Ruling, Verdict};
+}
+
+/// Runs a system.
+pub mod world {
+    pub use twinboard_execution::world::request::Request;
+    pub use twinboard_execution::world::{RunningWorld, Snapshot};
+
+    /// In real time, with sockets and disks.
+    #[cfg(feature = "live")]
+    pub mod live {
+        pub use twinboard_execution::world::live::data::Data;
+        pub use twinboard_execution::world::live::{Options, PortChoice, start};
+    }
+
+    /// In simulated time.
+    pub mod sim {
+        pub use twinboard_execution::world::sim::World;
+    }
+}
 
 /// False in the build of `cargo run`, which is too slow for high rates, long searches and comparisons of speed.
 const IS_OPTIMIZED: bool = !cfg!(debug_assertions);

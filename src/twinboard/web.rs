@@ -7,9 +7,9 @@ use base64::prelude::BASE64_STANDARD;
 use eframe::wasm_bindgen::{JsCast, JsValue};
 use eframe::web_sys::{self, Document, HtmlCanvasElement, HtmlElement};
 use eframe::{WebOptions, WebRunner};
-use twinboard::conf::text_file;
-use twinboard::conf::zip::zip;
-use twinboard::gui::{Browser, Files, Page};
+use twinboard::executables::{Browser, Files, Page};
+use twinboard_configuration::conf::text_file;
+use twinboard_configuration::files::save::zip::zip;
 use wasm_bindgen_futures::spawn_local;
 
 /// What the page in `assets/web/index.html` does for the lab.

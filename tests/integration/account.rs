@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 use tempfile::TempDir;
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::{Notice, ProtocolLevel};
-use twinboard::mqtt::{Message, Packet, QoS, Topic};
-use twinboard::system::{CableName, Command};
+use twinboard_configuration::system::{CableName, Command};
 use twinboard_execution::verdict::account::{Outcome, SubscriberName};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::{Notice, ProtocolLevel};
+use twinboard_messaging::mqtt::{Message, Packet, QoS, Topic};
 
 use crate::common::answer::{answer_in, assert_says, with_script};
 use crate::common::client::Client;

@@ -11,14 +11,14 @@ use std::time::Duration;
 use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
-use twinboard::cable::fault::Drop;
-use twinboard::cable::{CableCommand, Direction, Fault, PacketSelector};
-use twinboard::conf::Folder;
-use twinboard::mqtt::{Packet, PacketKind};
-use twinboard::system::{Action, CableName, Command, HostName, NodeName, System};
-use twinboard::trace::{Endpoint, Event, PacketEvent};
-use twinboard::world::sim::World;
-use twinboard::world::snapshot::HostView;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName, System};
+use twinboard_execution::trace::{Endpoint, Event, PacketEvent};
+use twinboard_execution::world::sim::World;
+use twinboard_execution::world::snapshot::HostView;
+use twinboard_messaging::cable::fault::Drop;
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
+use twinboard_messaging::mqtt::{Packet, PacketKind};
 
 /// A counter and a tally connect through the balancer, so both are at the same broker.
 const SCENARIO: &str = r#"

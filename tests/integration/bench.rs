@@ -4,7 +4,7 @@
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::Client;
 use crate::common::process::{Process, free_port};

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::common::live;
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::program::{ConnectionState, SensorName};
-use twinboard::system::{CableName, Command, NodeName, System};
-use twinboard::trace::Event;
-use twinboard::world::snapshot::{BridgeState, RunState};
-use twinboard::world::{RunningWorld, Snapshot, sim};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{CableName, Command, NodeName, System};
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::snapshot::{BridgeState, RunState};
+use twinboard_execution::world::{RunningWorld, Snapshot, sim};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::{ConnectionState, SensorName};
 
 const BEFORE: &str = r#"
 title = "Before"

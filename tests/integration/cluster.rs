@@ -11,8 +11,8 @@ use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
 use crate::sample;
-use twinboard::conf::mosquitto::Config;
-use twinboard::mqtt::QoS;
+use twinboard_configuration::conf::mosquitto::Config;
+use twinboard_messaging::mqtt::QoS;
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -6,13 +6,13 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard::cable::fault::Hold;
-use twinboard::cable::{CableCommand, Fault};
-use twinboard::conf::Folder;
-use twinboard::mqtt::{Message, QoS, Topic};
-use twinboard::program::{ConnectOptions, Input, Program, Shown};
-use twinboard::system::{self, CableName, NodeName, System};
-use twinboard::world::sim::{ClientNumber, NodeNumber, PacketFault, Sim, World};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{self, CableName, NodeName, System};
+use twinboard_execution::world::sim::{ClientNumber, NodeNumber, PacketFault, Sim, World};
+use twinboard_messaging::cable::fault::Hold;
+use twinboard_messaging::cable::{CableCommand, Fault};
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
+use twinboard_messaging::program::{ConnectOptions, Input, Program, Shown};
 
 use crate::common::sim::add_program;
 

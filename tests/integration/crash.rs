@@ -16,7 +16,7 @@ use crate::common::ledger::{
 };
 use crate::common::process::{Process, free_port};
 use crate::sample;
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The rounds of each test in a full run.

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{Message, Properties, Property, QoS, Topic};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Message, Properties, Property, QoS, Topic};
 
 const TWINBOARD: &str = env!("CARGO_BIN_EXE_twinboard");
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -8,11 +8,11 @@ use std::path::Path;
 use std::process::{Command as Process, Output, Stdio};
 
 use crate::common::live;
-use twinboard::cable::CableCommand;
-use twinboard::program::SensorName;
-use twinboard::system::Role;
-use twinboard::system::{Action, BridgeName, CableName, Command, HostName, NodeName};
-use twinboard::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
+use twinboard_configuration::system::Role;
+use twinboard_configuration::system::{Action, BridgeName, CableName, Command, HostName, NodeName};
+use twinboard_execution::world::snapshot::{BridgeState, CableState, RunState, Snapshot};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::SensorName;
 
 use crate::common::world::{
     BRIDGE, CARD1, DISPLAY, World, board, bridge, broker, dual_board, program,
@@ -119,7 +119,8 @@ fn sensor_states_survive_a_kill_of_the_whole_program() {
         ko(DISPLAY, 5),
         ko(DISPLAY, 1)
     );
-    let builtin = twinboard::conf::Folder::builtin("dual-board").expect("a built-in scenario");
+    let builtin = twinboard_configuration::files::folder::Folder::builtin("dual-board")
+        .expect("a built-in scenario");
     let folder = scenario(&first, &builtin.files["board1.conf"], &builtin.files["board2.conf"]);
     let data = folder.path().join("data");
     let mut child =

@@ -15,15 +15,16 @@ use crate::common::process::{Process, free_port};
 use crate::common::world::{
     BRIDGE, CARD1, DISPLAY, World, bridge, broker, dual_board, dual_board_on,
 };
-use twinboard::cable::CableCommand;
-use twinboard::conf::{ConfText, Folder};
-use twinboard::engine::mosquitto;
-use twinboard::mqtt::QoS;
-use twinboard::system::System;
-use twinboard::system::{Action, BridgeName, CableName, Command, HostName, NodeName};
-use twinboard::trace::Event;
-use twinboard::world::Snapshot;
-use twinboard::world::snapshot::{BridgeState, RunState};
+use twinboard_configuration::conf::ConfText;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::{Action, BridgeName, CableName, Command, HostName, NodeName};
+use twinboard_execution::engine::mosquitto;
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::{BridgeState, RunState};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::QoS;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 

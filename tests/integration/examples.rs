@@ -10,17 +10,17 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender};
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::mqtt::QoS;
-use twinboard::system::{self, Action, CableName, NodeName};
-use twinboard::verdict::account::Outcome;
-use twinboard::world::Snapshot;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{self, Action, CableName, NodeName};
 use twinboard_execution::run::story::{Fate, Subject};
+use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::verdict::journey::HopState;
+use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::lost_states::lost_states;
 use twinboard_execution::world::reading::recovery::{Recovery, last_start};
 use twinboard_execution::world::reading::{loss_text, truth};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};

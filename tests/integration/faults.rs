@@ -10,18 +10,20 @@ use std::time::{Duration, Instant};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::live;
-use twinboard::broker::{Limits, Settings};
-use twinboard::cable::fault::{
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::{CableName, Command};
+use twinboard_execution::world::{RunningWorld, Snapshot};
+use twinboard_messaging::broker::{Limits, Settings};
+use twinboard_messaging::cable::fault::{
     Bandwidth, CutAfter, CutBefore, Delay, Drop, Hold, Lose, Repeat, Slice, SlowClose,
 };
-use twinboard::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
-use twinboard::conf::Folder;
-use twinboard::mqtt::{PacketKind, QoS};
-use twinboard::net::{BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target};
-use twinboard::random::Random;
-use twinboard::system::System;
-use twinboard::system::{CableName, Command};
-use twinboard::world::{RunningWorld, Snapshot};
+use twinboard_messaging::cable::{CableCommand, Direction, Fault, FaultKind, PacketSelector};
+use twinboard_messaging::mqtt::{PacketKind, QoS};
+use twinboard_messaging::net::{
+    BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target,
+};
+use twinboard_messaging::random::Random;
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -98,10 +98,11 @@ fn a_log_that_goes_to_no_terminal_has_no_colours() {
 }
 
 #[test]
-fn the_log_can_be_limited_to_a_module_by_its_released_path() {
+fn the_log_can_be_limited_to_a_module() {
     let home = tempfile::tempdir().expect("a folder");
     let mut command = twinboard(home.path());
-    let output = command.env("RUST_LOG", "warn,twinboard::net=debug").output().expect("it starts");
+    let output =
+        command.env("RUST_LOG", "warn,twinboard_messaging::net=debug").output().expect("it starts");
     let log = String::from_utf8_lossy(&output.stderr);
     assert!(log.contains("::net::broker") && !log.contains("::program::driver"), "{log}");
 }

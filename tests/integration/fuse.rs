@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use crate::common::client::Client;
 use crate::common::live;
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::conf::scenario::BreachKind;
-use twinboard::mqtt::QoS;
-use twinboard::system::System;
-use twinboard::system::{CableName, Command};
-use twinboard::world::snapshot::{BridgeState, CableState};
-use twinboard::world::{RunningWorld, Snapshot};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::{CableName, Command};
+use twinboard_execution::world::snapshot::{BridgeState, CableState};
+use twinboard_execution::world::{RunningWorld, Snapshot};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::QoS;
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(30);

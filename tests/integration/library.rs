@@ -4,21 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard::conf::{Folder, builtin};
+use twinboard::conf::Folder;
+use twinboard::lint;
 use twinboard::mqtt::{Filter, Topic};
 use twinboard::run::spec::RunSpec;
 use twinboard::world::sim::World;
-use twinboard::{lint, verdict};
 
 #[test]
-fn a_program_for_a_released_library_still_works() {
-    assert!(builtin::NAMES.contains(&"dual-board"));
+fn a_program_can_simulate_a_scenario_and_check_config_files() {
     let folder = Folder::builtin("dual-board").expect("a built-in scenario");
     let system = RunSpec::new(folder, 1).to_system().expect("a system");
     let mut world = World::new(Arc::new(system), 1).expect("a world");
     world.run_until(Duration::from_secs(5));
     assert!(!world.take_entries().is_empty() && world.found_loop().is_none());
-    assert!(verdict::judge(world.ledger(), true).counts.published > 0);
+    assert!(world.verdict().counts.published > 0);
     assert_eq!(world.program_states().count(), 3);
 
     let open = "listener 1883\nallow_anonymous true\n".to_owned();

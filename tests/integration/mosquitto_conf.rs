@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::common::process::free_port;
-use twinboard::conf::Folder;
+use twinboard_configuration::files::folder::Folder;
 
 /// How long a broker may take until it listens.
 const START_TIMEOUT: Duration = Duration::from_secs(20);

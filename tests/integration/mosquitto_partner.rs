@@ -15,10 +15,10 @@ use crate::common::ledger::{
 };
 use crate::common::process::{Process, free_port};
 use tokio::runtime::Runtime;
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::{ProtocolLevel, Publish};
-use twinboard::mqtt::{Message, Properties, Property, QoS, Topic};
-use twinboard::net::{CableListener, Observer, SharedCable, Target};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::{ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Message, Properties, Property, QoS, Topic};
+use twinboard_messaging::net::{CableListener, Observer, SharedCable, Target};
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(20);

@@ -7,7 +7,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::Client;
 use crate::common::process::free_port;

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::world;
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, board, broker, dual_board, program};
-use twinboard::mqtt::QoS;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::program::SensorName;
-use twinboard::system::Role;
-use twinboard::system::{Action, BridgeName, Command, DiskFault, HostName, NodeName};
-use twinboard::world::snapshot::RunState;
+use twinboard_configuration::system::Role;
+use twinboard_configuration::system::{Action, BridgeName, Command, DiskFault, HostName, NodeName};
+use twinboard_execution::world::snapshot::RunState;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::program::SensorName;
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(20);

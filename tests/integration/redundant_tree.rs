@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

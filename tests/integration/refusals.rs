@@ -1,7 +1,7 @@
 //! A broker that turns away a built-in program or a bridge again and again is named, with its reason.
 
-use twinboard::conf::Folder;
-use twinboard::system::{Command, System};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Command, System};
 
 use crate::common::answer::{BOTH_WORLDS, answer_in, assert_says, with_script};
 use crate::common::live;

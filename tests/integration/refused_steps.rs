@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use twinboard::conf::Folder;
-use twinboard::run::spec::RunSpec;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::spec::RunSpec;
 
 const SYSTEM: &str = "title = 'T'
 board = [

@@ -13,8 +13,8 @@ use tempfile::TempDir;
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
 use crate::common::twinboard;
-use twinboard::mqtt::packet::{ProtocolLevel, Publish};
-use twinboard::mqtt::{Properties, Property, QoS};
+use twinboard_messaging::mqtt::packet::{ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Properties, Property, QoS};
 
 /// The released commits that have stores here. Those of 7088e65 and de881eef have the format of a34163a.
 const VERSIONS: [&str; 3] = ["e6da57a", "ad8d67b", "a34163a"];

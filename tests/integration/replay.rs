@@ -4,9 +4,9 @@ use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use twinboard::conf::Folder;
-use twinboard::run::spec::{ManualStep, RunSpec};
 use twinboard_configuration::conf::scenario::StepAction;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::run::spec::{ManualStep, RunSpec};
 
 fn twinboard(args: &[&str]) -> Output {
     let program = env!("CARGO_BIN_EXE_twinboard");

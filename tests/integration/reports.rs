@@ -8,7 +8,7 @@ use std::process::{Child, ChildStderr, Command, Output, Stdio};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 fn twinboard() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
@@ -241,7 +241,8 @@ fn watch_fails_when_the_broker_forgets_a_session() {
         "{stderr}"
     );
     let shown = text(&output.stdout);
-    let reader = twinboard::report::jsonl::Reader::new(shown.as_bytes()).expect("a header");
+    let reader =
+        twinboard_execution::report::jsonl::Reader::new(shown.as_bytes()).expect("a header");
     let entries: Result<Vec<_>, _> = reader.collect();
     assert!(entries.expect("JSON lines and nothing else").len() > 5);
 }

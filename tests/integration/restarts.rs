@@ -4,16 +4,18 @@
 use std::time::Duration;
 
 use crate::sample;
-use twinboard::broker::{self, BridgeCommand, BridgeNumber, BridgeSettings};
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::conf::scenario::BreachKind;
-use twinboard::program::sensors;
-use twinboard::program::{ConnectOptions, Input, Program, ProgramState, SensorName, Setup};
-use twinboard::report::VerdictReport;
-use twinboard::verdict::judge;
-use twinboard::world::sim::{ClientNumber, NodeNumber, Sim};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_execution::report::VerdictReport;
 use twinboard_execution::verdict::account::Account;
+use twinboard_execution::verdict::judge;
+use twinboard_execution::world::sim::{ClientNumber, NodeNumber, Sim};
+use twinboard_messaging::broker::{self, BridgeCommand, BridgeNumber, BridgeSettings};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::program::sensors;
+use twinboard_messaging::program::{
+    ConnectOptions, Input, Program, ProgramState, SensorName, Setup,
+};
 
 use crate::common::sim::add_program;
 
@@ -54,7 +56,7 @@ const PARTS: [Part; 10] = [
 /// The simulated dual-board system, and the expected states of its sensors.
 struct Boards {
     sim: Sim,
-    notification: twinboard::mqtt::Topic,
+    notification: twinboard_messaging::mqtt::Topic,
     seed: u64,
     /// The allowed states of each sensor: both, if its program was killed with an unsent click.
     allowed: [Vec<bool>; 6],

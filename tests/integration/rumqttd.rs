@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::conf::scenario::Condition;
-use twinboard::mqtt::packet::Publish;
-use twinboard::mqtt::{Message, Packet, PacketId, QoS, Topic};
-use twinboard::system::{Action, BridgeName, CableName, Command, NodeName, System};
-use twinboard::trace::Event;
-use twinboard::world::Snapshot;
-use twinboard::world::condition::holds;
-use twinboard::world::snapshot::BridgeState;
+use twinboard_configuration::conf::scenario::Condition;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, BridgeName, CableName, Command, NodeName, System};
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::condition::holds;
+use twinboard_execution::world::snapshot::BridgeState;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::{Message, Packet, PacketId, QoS, Topic};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, bridge, broker, dual_board_on, sensor};

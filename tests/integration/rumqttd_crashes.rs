@@ -6,10 +6,10 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Command as SystemCommand, Stdio};
 
-use twinboard::mqtt::QoS;
-use twinboard::system::{Action, Command, NodeName};
-use twinboard::world::live::{self, Options};
-use twinboard::world::snapshot::RunState;
+use twinboard_configuration::system::{Action, Command, NodeName};
+use twinboard_execution::world::live::{self, Options};
+use twinboard_execution::world::snapshot::RunState;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::answer::{OPEN, assert_says, folder};
 use crate::common::client::Client;

@@ -5,11 +5,11 @@ use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinboard::mqtt::packet::{Notice, Unsubscribe};
-use twinboard::mqtt::{Filter, Packet, PacketId, QoS};
-use twinboard::system::{Action, Command};
-use twinboard::world::Snapshot;
+use twinboard_configuration::system::{Action, Command};
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::Snapshot;
+use twinboard_messaging::mqtt::packet::{Notice, Unsubscribe};
+use twinboard_messaging::mqtt::{Filter, Packet, PacketId, QoS};
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::ledger::{Random, seeded_rounds};

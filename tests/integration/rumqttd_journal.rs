@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::{Notice, Publish, Subscribe};
-use twinboard::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Topic};
-use twinboard::system::{Action, CableName, Command, HostName, NodeName};
-use twinboard::trace::Event;
-use twinboard::world::snapshot::RunState;
+use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName};
+use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::world::reading::handshake::Reader;
+use twinboard_execution::world::snapshot::RunState;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::{Notice, Publish, Subscribe};
+use twinboard_messaging::mqtt::{ClientId, Filter, Message, Packet, PacketId, QoS, Topic};
 
 use crate::common::answer::{answer_in, assert_says, folder, with_script};
 use crate::common::client::{Client, ClientEvent};
@@ -484,10 +484,13 @@ fn a_damaged_journal_is_named_and_left_as_it_is() {
 /// Restarts the broker without the message at this place in a client's queue.
 fn lose_from_journal(world: &mut World, data: &Path, client: &str, place: usize) {
     world.execute_ok(on_node("hub", Action::Stop));
-    let (mut store, stored) = twinboard::store::Store::open(&journal_file(data)).expect("it opens");
+    let (mut store, stored) =
+        twinboard_messaging::store::Store::open(&journal_file(data)).expect("it opens");
     let client = ClientId::new(client);
     let number = *stored.sessions[&client].deliveries.keys().nth(place).expect("it is queued");
-    store.commit(&[twinboard::broker::Record::Dequeue { client, number }]).expect("written");
+    store
+        .commit(&[twinboard_messaging::broker::Record::Dequeue { client, number }])
+        .expect("written");
     drop(store);
     world.execute_ok(on_node("hub", Action::Start));
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 
-use twinboard::conf::Folder;
-use twinboard::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
-use twinboard::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
-use twinboard::system::{Action, BridgeName, Command, System};
-use twinboard::trace::Event;
-use twinboard::world::Snapshot;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, BridgeName, Command, System};
+use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::Snapshot;
+use twinboard_messaging::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
+use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
 
 use crate::common::answer::{OPEN, assert_says};
 use crate::common::client::{Client, ClientEvent};

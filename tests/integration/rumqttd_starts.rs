@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use twinboard::cable::CableCommand;
-use twinboard::conf::Folder;
-use twinboard::mqtt::QoS;
-use twinboard::system::{Action, CableName, Command, HostName, System};
-use twinboard::world::Snapshot;
-use twinboard::world::snapshot::BridgeState;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, Command, HostName, System};
 use twinboard_execution::verdict::account::{Miss, Outcome, Reason};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::snapshot::BridgeState;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::Client;
 use crate::common::ledger::{Random, seeded_rounds};

@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
-use twinboard::broker::password::PasswordHash;
-use twinboard::conf::Folder;
-use twinboard::run::spec::RunSpec;
-use twinboard::run::timeline::{Controller, Timeline};
 use twinboard_configuration::conf::secrets::NOTICE;
+use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{self, System};
 use twinboard_execution::report::export;
 use twinboard_execution::run::slices::finish;
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::run::timeline::{Controller, Timeline};
 use twinboard_execution::world::request::Request;
+use twinboard_messaging::broker::password::PasswordHash;
 use twinboard_messaging::text::hex;
 
 const SECRET: &str = "S3CRET";

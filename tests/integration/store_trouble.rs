@@ -10,10 +10,10 @@ use crate::common::client::{Client, ClientEvent};
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, bridge, broker, dual_board, program};
 use bytes::Bytes;
 use rusqlite::Connection;
-use twinboard::mqtt::QoS;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::program::SensorName;
-use twinboard::system::{Command, HostName, NodeName};
+use twinboard_configuration::system::{Command, HostName, NodeName};
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::program::SensorName;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 const MESSAGES: usize = 20;

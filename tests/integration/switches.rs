@@ -3,16 +3,16 @@
 
 use std::sync::Arc;
 
-use twinboard::cable::CableCommand;
-use twinboard::system::{Action, CableName, Command, HostName, NodeName, System};
-use twinboard::world::Snapshot;
 use twinboard_configuration::conf::node_switch::NodeSwitch::{
     self, Disk, PersistentSession, Retain,
 };
 use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, CableName, Command, HostName, NodeName, System};
 use twinboard_execution::verdict::account::Outcome;
+use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::lost_states::{LossReason, lost_states};
 use twinboard_execution::world::reading::recovery::{Recovery, last_start};
+use twinboard_messaging::cable::CableCommand;
 
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, dual_board_on, sensor};
 use crate::rumqttd::{CARD2, at_rest};

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio_rustls::rustls::{self, ClientConfig, ClientConnection, RootCertStore, StreamOwned};
-use twinboard::conf::Folder;
-use twinboard::mqtt::QoS;
-use twinboard::system::System;
-use twinboard::world::snapshot::RunState;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_execution::world::snapshot::RunState;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::{Client, ClientEvent};
 use crate::common::process::{Process, free_port};

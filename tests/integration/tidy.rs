@@ -52,11 +52,8 @@ const MAP: &[(&str, &[&str])] = &[
     ("examples", &[]),
 ];
 
-/// The modules that all others of their crate may import.
-const FOR_ALL: [&str; 2] = ["text", "compat"];
-
-/// The file that keeps the public paths of the modules above `conf`.
-const RELEASED_PATHS: &str = "src/configuration/compat/paths.rs";
+/// The module that all others of its crate may import.
+const FOR_ALL: &str = "text";
 
 /// The parts of some modules. A part imports only parts that come after it.
 const PARTS: &[(&str, &[&str])] = &[
@@ -254,7 +251,7 @@ fn modules_import_only_the_modules_below_them() {
         "Imports go downward only (see assets/manual/architecture.md), and name the item's own crate.",
         |source, report| {
             let Some((_, below)) = MAP.iter().find(|(module, _)| *module == source.module()) else {
-                if !["compat", "files", "lib", "main", "web"].contains(&source.module()) {
+                if !["files", "lib", "main", "web"].contains(&source.module()) {
                     report(
                         1,
                         format!(
@@ -272,7 +269,7 @@ fn modules_import_only_the_modules_below_them() {
                 for imported in imports(code) {
                     // Tests of all modules make their systems from folders.
                     let is_allowed = imported == source.module()
-                        || FOR_ALL.contains(&imported)
+                        || imported == FOR_ALL
                         || below.contains(&imported)
                         || (source.is_tests() && imported == "files/folder");
                     if is_module(imported) && !is_allowed {
@@ -321,21 +318,6 @@ fn leaves(tree: &str) -> Vec<String> {
         }
     }
     found
-}
-
-#[test]
-fn no_module_goes_up_through_the_released_paths() {
-    let released = std::fs::read_to_string(root().join(RELEASED_PATHS)).expect("a file");
-    let modules =
-        released.lines().filter_map(|line| line.strip_prefix("pub mod ")?.split(' ').next());
-    let names: Vec<_> = modules.chain(["Folder", "CheckedScenario", "PartialScenario"]).collect();
-    check("Import the module that has the item.", |source, report| {
-        for path in source.used_paths().into_iter().filter(|_| !source.is_tests()) {
-            if matches!(&path[..], [conf, name, ..] if conf == "conf" && names.contains(&&**name)) {
-                report(1, path.join("::"));
-            }
-        }
-    });
 }
 
 #[test]

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use twinboard::conf::Folder;
-use twinboard::run::player::ScriptPlayer;
-use twinboard::system::System;
-use twinboard::world::sim::World;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_execution::run::player::ScriptPlayer;
+use twinboard_execution::world::sim::World;
 
 /// What a sensor of the greenhouse shows after the step, or why the step is refused.
 fn set(program: &str, sensor: &str, value: &str) -> Result<String, String> {

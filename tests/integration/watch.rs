@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::client::Client;
 use crate::common::process::{Process, free_port};
-use twinboard::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
 /// A subscriber that is connected for this long after the acknowledgement must have the message.
 const DELIVERY_TIME: Duration = Duration::from_secs(2);

@@ -12,8 +12,8 @@ use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use twinboard::mqtt::QoS;
-use twinboard::random::Random;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::random::Random;
 
 use crate::client::Client;
 use crate::play::next_port;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::Command;
 
-use twinboard::mqtt::QoS;
-use twinboard::random::Random;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::random::Random;
 
 use crate::client::Client;
 use crate::play::{Seen, play_with};

@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use self::play::{Seen, play};
 use self::system::System;
-use twinboard::random::Random;
+use twinboard_messaging::random::Random;
 
 /// Systems that are played at the same time. They wait most of the time.
 const AT_ONCE: usize = 40;

@@ -16,8 +16,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use twinboard::mqtt::packet::{ProtocolLevel, Publish};
-use twinboard::mqtt::{Message, Packet, QoS, Reason, Topic};
+use twinboard_messaging::mqtt::packet::{ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{Message, Packet, QoS, Reason, Topic};
 
 use crate::client::{Client, ClientEvent};
 use crate::process::{Process, free_port};

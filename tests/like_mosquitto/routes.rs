@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinboard::conf::mosquitto::Config;
-use twinboard::lint::{self, Node, Route};
-use twinboard::mqtt::{QoS, Topic};
-use twinboard::random::Random;
+use twinboard_configuration::conf::mosquitto::Config;
+use twinboard_configuration::lint::{self, Node, Route};
+use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::random::Random;
 
 use crate::play::{Seen, endless};
 use crate::system::{ClientPlan, Step, System, TOPICS};

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use crate::client::Client;
 use crate::play::{next_port, signal};

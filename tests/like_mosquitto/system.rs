@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
-use twinboard::random::Random;
+use twinboard_messaging::random::Random;
 
 const PATTERNS: [&str; 8] = ["#", "+", "a/#", "a/+", "+/b", "a/b", "a", "b"];
 const PREFIXES: [&str; 5] = ["\"\"", "\"\"", "a/", "x/", "b"];

@@ -18,7 +18,6 @@ pub const TEMPLATE: &str = "new";
 
 /// The exercise with a Python script. Its script must be on a disk, so only `twinboard new` offers
 /// it.
-#[doc(hidden)]
 pub const OWN_PROGRAM: &str = "own-program";
 
 /// The scenario without boards, for a system that is built by hand.

@@ -104,7 +104,6 @@ const SUPPORTED: &[&str] = &[
 
 /// Advice for a board whose engine is refused. It names those of the engines native and mosquitto
 /// that can run its config file.
-#[doc(hidden)]
 pub fn alternatives(conf: &ConfText) -> String {
     let is_native_able = !parse_lines(&conf.text).any(|line| needs_mosquitto(&line));
     let is_mosquitto_able = !parse_lines(&conf.text).any(|line| needs_native(&line));

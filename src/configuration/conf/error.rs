@@ -76,13 +76,11 @@ impl Mistake {
     }
 
     /// A line that mosquitto accepts, but that does not do what it seems to do.
-    #[doc(hidden)]
     pub fn misleading(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self::new(what).with_help(help).with_kind(MistakeKind::Misleading)
     }
 
     /// A line with which mosquitto does not start, although Twinboard's broker does.
-    #[doc(hidden)]
     pub fn refused(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self::new(what).with_help(help).only_in_mosquitto()
     }

@@ -51,7 +51,6 @@ impl Config {
     }
 
     /// Like [`Self::reach`], but empty if the user's files do not show the broker's listeners.
-    #[doc(hidden)]
     pub fn known_reach(&self) -> Vec<ListenerReach> {
         let is_made_up = self.has_unseen_main_file()
             || (self.listeners.is_empty() && self.may_have_unseen_listeners());
@@ -59,7 +58,6 @@ impl Config {
     }
 
     /// Who can reach each listener.
-    #[doc(hidden)]
     pub fn reach(&self) -> Vec<ListenerReach> {
         let mut listeners = self.listeners.clone();
         if listeners.is_empty() {
@@ -159,7 +157,6 @@ impl Config {
 
 impl ListenerReach {
     /// Whether some builds of mosquitto ignore its loopback address, and listen on all addresses.
-    #[doc(hidden)]
     pub fn may_be_open(&self) -> bool {
         self.may_be_open
     }

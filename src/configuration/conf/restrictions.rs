@@ -18,7 +18,6 @@ const MAX_USERS: usize = 8;
 impl Config {
     /// Each restriction, with the ports that have it. The text continues a sentence about a port:
     /// "refuses MQTT 5".
-    #[doc(hidden)]
     pub fn restrictions(&self) -> BTreeMap<String, Vec<u16>> {
         let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for reach in self.reach().iter().filter(|reach| reach.login != Login::Impossible) {

@@ -20,7 +20,6 @@ mod fix;
 pub(crate) mod fixtures;
 mod guesses;
 mod limits;
-#[doc(hidden)]
 pub mod losses;
 mod missing_rule;
 mod near_rule;
@@ -38,7 +37,6 @@ pub use checks::CHECKS;
 pub use routes::{Arrival, Route, routes, routes_of};
 pub use scenario::{check_partial, check_scenario, partial_system};
 pub use system::{Client, Node, System};
-#[doc(hidden)]
 pub use {
     checks::Harm,
     examination::{AllowComments, Depth, examine},

@@ -75,14 +75,12 @@ pub struct End {
     pub why: String,
     /// Whether the bridge has no rule for this topic, and none for a similar one.
     #[serde(skip)]
-    #[doc(hidden)]
     pub is_for_other_topics: bool,
     /// Set if a rule would bring the message to a broker that does not get it yet.
     #[serde(skip)]
     missing: Option<Missing>,
     /// What to write so that the message gets further.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[doc(hidden)]
     pub fix: Option<String>,
 }
 

@@ -13,7 +13,6 @@ use crate::files::folder::{CheckedScenario, Folder, PartialScenario};
 impl crate::system::System {
     /// The system of an opened folder. If the folder has adapted copies of a user's config files,
     /// the findings are about the originals.
-    #[doc(hidden)]
     pub fn of_folder(folder: &Folder, mut scenario: CheckedScenario) -> Result<Self, String> {
         let secrets_of_originals = folder.secrets_of_originals().into();
         let Some(project) = &folder.project else {
@@ -59,7 +58,6 @@ pub fn check_for_lab(system: &System, depth: Depth) -> Examined {
 }
 
 impl System {
-    #[doc(hidden)]
     pub fn of_scenario(opened: &CheckedScenario) -> Self {
         let confs = opened.confs.iter().map(|conf| Some(conf.clone())).collect();
         system(&opened.scenario, confs, Vec::new())

@@ -77,7 +77,6 @@ pub(super) struct QosRefusal {
 
 impl System {
     /// The names of the user's own programs, which are not executed.
-    #[doc(hidden)]
     pub fn commands(&self) -> impl Iterator<Item = &str> {
         self.nodes.iter().flat_map(|node| &node.conf.programs.commands).map(String::as_str)
     }
@@ -87,7 +86,6 @@ impl System {
         self.nodes.iter().any(|node| !node.clients.is_empty()) && self.commands().next().is_none()
     }
 
-    #[doc(hidden)]
     pub fn of_project(project: &Project) -> Self {
         let nodes = project.brokers.iter().map(|broker| {
             let mut node =

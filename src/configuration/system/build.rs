@@ -40,7 +40,6 @@ impl From<String> for Refusal {
 impl PartialScenario {
     /// Why a run would refuse a scenario whose files have no mistakes. `file` is the name of its
     /// `scenario.toml` in messages.
-    #[doc(hidden)]
     pub fn refusals(&self, file: &str) -> Vec<Mistake> {
         if !self.mistakes.is_empty() {
             return Vec::new();
@@ -66,7 +65,6 @@ impl PartialScenario {
 impl System {
     /// Builds the system, or says what is wrong with it. Unlike [`System::new`], it leaves out the
     /// linter's findings.
-    #[doc(hidden)]
     pub fn build(name: &str, scenario: CheckedScenario) -> Result<Self, String> {
         Self::assemble(name, scenario).map_err(|why| why.to_string())
     }

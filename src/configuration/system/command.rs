@@ -123,7 +123,6 @@ impl fmt::Display for DiskFault {
 }
 
 /// The command for a step that is neither a wait nor an edit.
-#[doc(hidden)]
 pub fn to_command(action: &StepAction) -> Command {
     match action {
         StepAction::Toggle { program, sensor } => {

@@ -23,7 +23,6 @@ pub enum Code {
 #[cfg(feature = "live")]
 impl Node {
     /// None if it runs only Twinboard's own code, or a broker that is installed.
-    #[doc(hidden)]
     pub fn code(&self) -> Option<Code> {
         match &self.role {
             Role::Program(program) => Some(Code::Command(program.setup.command()?.words.clone())),
@@ -44,7 +43,6 @@ impl Node {
 #[cfg(feature = "live")]
 impl System {
     /// The nodes that need consent in real time.
-    #[doc(hidden)]
     pub fn code(&self) -> impl Iterator<Item = (&NodeName, Code)> {
         self.hosts
             .iter()

@@ -16,7 +16,6 @@ impl System {
     ///
     /// # Errors
     /// If no node has this address, or its engine would turn the client away. The text says what to do instead.
-    #[doc(hidden)]
     pub fn console_target(
         &self,
         line: &Line,

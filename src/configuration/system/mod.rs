@@ -11,7 +11,6 @@
 mod addresses;
 mod build;
 pub mod command;
-#[doc(hidden)]
 pub mod consent;
 mod console;
 pub mod name;
@@ -24,7 +23,6 @@ mod remote;
 mod rumqttd;
 pub mod run_control;
 mod secrets;
-#[doc(hidden)]
 pub mod sensor_keys;
 mod switches;
 
@@ -182,7 +180,6 @@ impl Program {
     }
 
     /// As [`System::new_program`]. `target` is the node to which it connects.
-    #[doc(hidden)]
     pub fn start(&self, target: Option<&Node>, seed: u64) -> Box<dyn program::Program> {
         let bridge = target.and_then(Node::as_broker).and_then(Broker::notifying_bridge);
         self.setup.start(seed, bridge.map(|(_, bridge)| bridge.notification_topic()))
@@ -319,7 +316,6 @@ impl System {
     }
 
     /// The same system without the clients of the console.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_console(&self) -> Self {
         let mut system = self.clone();
@@ -328,7 +324,6 @@ impl System {
     }
 
     /// The same system with those console clients of `old` that `stays` accepts, if it has their brokers.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_console_of(mut self, old: &Self, stays: impl Fn(NodeIndex) -> bool) -> Self {
         for (index, name, program) in old.programs() {
@@ -347,20 +342,17 @@ impl System {
     }
 
     /// The user's own programs, each with its program and arguments.
-    #[doc(hidden)]
     pub fn commands(&self) -> impl Iterator<Item = (&NodeName, &[String])> {
         self.programs()
             .filter_map(|(_, name, program)| Some((name, &*program.setup.command()?.words)))
     }
 
     /// Says that the user's own programs do not run in simulated time; none if it has none.
-    #[doc(hidden)]
     pub fn left_out(&self) -> Option<String> {
         program::command::left_out(self.commands().map(|(name, _)| name.as_str()))
     }
 
     /// Whether this node does not run until it is started, or until its board gets power.
-    #[doc(hidden)]
     pub fn is_spare(&self, name: &NodeName) -> bool {
         self.node_index(name)
             .is_ok_and(|index| self.hosts[index.host].spare || self.node(index).is_spare())
@@ -395,7 +387,6 @@ impl System {
     }
 
     /// [`Self::programs_of`] for all nodes.
-    #[doc(hidden)]
     pub fn programs_by_target(&self) -> BTreeMap<NodeName, Vec<NodeIndex>> {
         let mut behind = BTreeMap::new();
         for node in self.hosts.iter().flat_map(|host| &host.nodes) {
@@ -451,7 +442,6 @@ impl System {
 
     /// Replaces each rumqttd that has a journal by Twinboard's own broker, which can be simulated and
     /// keeps the same through a restart.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_simulated_journals(mut self) -> Self {
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
@@ -466,7 +456,6 @@ impl System {
     }
 
     /// Lets each rumqttd run as it is, to show or measure what it does by itself.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_journals(mut self) -> Self {
         for node in self.hosts.iter_mut().flat_map(|host| &mut host.nodes) {
@@ -553,14 +542,12 @@ impl System {
 
 impl Broker {
     /// Whether it is mosquitto, or Twinboard's broker that behaves like it, as in a simulation.
-    #[doc(hidden)]
     pub fn acts_as_mosquitto(&self) -> bool {
         self.engine == Engine::Mosquitto
             || self.engine == Engine::Native && self.settings.limits.like_mosquitto
     }
 
     /// Whether it keeps its state in the data folder.
-    #[doc(hidden)]
     pub fn uses_disk(&self) -> bool {
         match self.engine {
             Engine::Native | Engine::Mosquitto => self.settings.persistence,
@@ -571,25 +558,21 @@ impl Broker {
     }
 
     /// Whether it is a rumqttd whose state Twinboard saves.
-    #[doc(hidden)]
     pub fn has_journal(&self) -> bool {
         self.engine == Engine::Rumqttd && self.settings.persistence && !self.is_without_journal
     }
 
     /// Whether it is a rumqttd without a journal, which forgets the handshakes of each connection.
-    #[doc(hidden)]
     pub fn is_plain_rumqttd(&self) -> bool {
         self.engine == Engine::Rumqttd && !self.has_journal()
     }
 
     /// Its warnings without the lines of the config file that they quote.
-    #[doc(hidden)]
     pub fn short_warnings(&self) -> impl Iterator<Item = &str> {
         self.warnings.iter().filter_map(|warning| warning.lines().next())
     }
 
     /// The bridge whose state its programs follow, with its index.
-    #[doc(hidden)]
     pub fn notifying_bridge(&self) -> Option<(usize, &BridgeSettings)> {
         self.settings.bridges.iter().enumerate().find(|(_, bridge)| bridge.notifications)
     }
@@ -662,7 +645,6 @@ impl Node {
 
 impl ConfText {
     /// The name of the file, without its folder.
-    #[doc(hidden)]
     pub fn file_name(&self) -> &str {
         self.file.rsplit(['/', '\\']).next().unwrap_or_default()
     }

@@ -19,7 +19,6 @@ impl System {
     ///
     /// # Errors
     /// If there is no such program, or it is one of the user's own.
-    #[doc(hidden)]
     pub fn of_one_program(
         system_name: &str,
         mut scenario: CheckedScenario,

@@ -24,7 +24,6 @@ enum Exposure<'a> {
 
 impl System {
     /// Whether this system has a way out or in that `other` lacks, or has with other settings.
-    #[doc(hidden)]
     pub fn reaches_further_than(&self, other: &Self) -> bool {
         let known = other.exposures();
         self.exposures().iter().any(|exposure| !known.contains(exposure))

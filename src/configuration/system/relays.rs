@@ -8,24 +8,20 @@ use super::{Broker, System, Target};
 use crate::conf::{Engine, compatibility};
 
 impl System {
-    #[doc(hidden)]
     pub fn target_broker(&self, target: &Target) -> Option<&Broker> {
         let Target::Node(name) = target else { return None };
         self.find(name)?.as_broker()
     }
 
-    #[doc(hidden)]
     pub fn is_rumqttd(&self, target: &Target) -> bool {
         self.target_broker(target).is_some_and(|broker| broker.engine == Engine::Rumqttd)
     }
 
-    #[doc(hidden)]
     pub fn is_plain_rumqttd(&self, target: &Target) -> bool {
         self.target_broker(target).is_some_and(Broker::is_plain_rumqttd)
     }
 
     /// Whether a relay stands in for the bridge with this index.
-    #[doc(hidden)]
     pub fn is_relay(&self, broker: &Broker, bridge: usize) -> bool {
         if broker.is_remote() {
             return false;
@@ -36,7 +32,6 @@ impl System {
     }
 
     #[cfg(feature = "live")]
-    #[doc(hidden)]
     pub fn has_relay(&self) -> bool {
         self.brokers().any(|(.., broker)| {
             (0..broker.bridges.len()).any(|bridge| self.is_relay(broker, bridge))

@@ -7,7 +7,6 @@ use super::{BridgeName, Broker, Node, NodeName, Program, System, Target};
 use crate::conf::Engine;
 
 impl Broker {
-    #[doc(hidden)]
     pub fn is_remote(&self) -> bool {
         self.remote_address().is_some()
     }
@@ -20,13 +19,11 @@ impl Broker {
 
 impl System {
     /// Where the broker of this board runs, if it is external.
-    #[doc(hidden)]
     pub fn remote_address(&self, board: &str) -> Option<&Address> {
         self.find(&NodeName::new(board)).and_then(Node::as_broker)?.remote_address()
     }
 
     /// The addresses outside the lab to which a program connects.
-    #[doc(hidden)]
     pub fn remote_targets<'a>(&'a self, program: &'a Program) -> Vec<&'a Address> {
         let addresses = program.targets().filter_map(|target| match target {
             Target::Node(name) => self.remote_address(name.as_str()),
@@ -37,7 +34,6 @@ impl System {
 
     /// Whether an external broker runs the bridge with this name, so that it passes no cable of the
     /// lab.
-    #[doc(hidden)]
     pub fn is_remote_bridge(&self, name: &str) -> bool {
         let name = BridgeName::new(name);
         let mut remote = self.brokers().filter(|(.., broker)| broker.is_remote());

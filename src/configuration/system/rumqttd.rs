@@ -54,7 +54,6 @@ impl System {
 
     /// # Errors
     /// If the program has a rumqttd that does not take this message. The program would repeat it for ever.
-    #[doc(hidden)]
     pub fn check_message(&self, sender: &Program, message: &Message) -> Result<(), String> {
         let check = rumqttd::check_message(&message.topic, &message.payload, message.qos);
         self.brokers_of(sender).try_for_each(|broker| broker.explain(check.clone()))

@@ -27,7 +27,6 @@ pub mod nats;
 pub(crate) mod own_program;
 mod process;
 #[cfg(unix)]
-#[doc(hidden)]
 pub mod process_tree;
 pub mod rumqttd;
 mod running;

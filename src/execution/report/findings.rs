@@ -24,7 +24,6 @@ pub fn text(findings: &[Finding], files: usize) -> String {
 }
 
 /// A finding as it is shown, for itself and for the like ones in other places.
-#[doc(hidden)]
 pub struct Entry<'a> {
     pub finding: &'a Finding,
     /// The text that counts the like findings and names their places; empty if there are none.
@@ -34,7 +33,6 @@ pub struct Entry<'a> {
 
 /// What a finding has in common with those that are shown together with it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Likeness<'a> {
     /// The check, the severity, the fix, and the message apart from what it quotes.
     Words,
@@ -45,7 +43,6 @@ pub enum Likeness<'a> {
 
 /// Findings that are shown as one, although their words and their fixes differ.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Family {
     /// What they are counted as: "listeners".
     pub noun: &'static str,
@@ -54,7 +51,6 @@ pub struct Family {
 }
 
 /// Formats the result of [`entries`], with two lines for each entry.
-#[doc(hidden)]
 pub fn list((entries, rest): (Vec<Entry<'_>>, String)) -> String {
     let lines = entries
         .iter()
@@ -92,7 +88,6 @@ fn groups<'a>(
 }
 
 /// The findings that are shown, and the lines that count the others.
-#[doc(hidden)]
 pub fn entries<'a>(
     findings: impl IntoIterator<Item = (&'a Finding, Likeness<'a>)>,
 ) -> (Vec<Entry<'a>>, String) {
@@ -169,7 +164,6 @@ fn also(group: &[&Finding], noun: &str) -> String {
 
 /// The last line, such as "1 error, 2 warnings in 3 files". `more` is put behind the number of
 /// files.
-#[doc(hidden)]
 pub fn summary(findings: &[Finding], files: usize, more: &str) -> String {
     let files = counted(
         files.max(findings.iter().map(|finding| &finding.file).collect::<BTreeSet<_>>().len()),

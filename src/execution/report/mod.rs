@@ -5,7 +5,6 @@
 mod account;
 pub mod detail;
 pub mod entry_text;
-#[doc(hidden)]
 pub mod export;
 pub mod findings;
 #[cfg(test)]
@@ -17,23 +16,19 @@ pub mod jsonl;
 pub mod junit;
 pub mod ladder;
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub mod losses;
 mod marks;
 pub mod matrix;
 pub mod message_path;
 #[cfg(not(target_arch = "wasm32"))]
-#[doc(hidden)]
 pub mod new_file;
 pub mod pcapng;
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub mod ports;
 #[cfg(feature = "live")]
 pub mod recorder;
 pub mod routes;
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub mod trials;
 pub mod verdict;
 

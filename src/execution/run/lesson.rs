@@ -47,7 +47,6 @@ pub fn read(folder: &Folder) -> Result<Lesson, String> {
 }
 
 /// Reads the lesson in a folder, with all that is needed to play it.
-#[doc(hidden)]
 pub fn load(folder: &Folder) -> Result<LoadedLesson, String> {
     let text = folder.files.get(LESSON_FILE);
     let text = text.ok_or_else(|| {
@@ -143,7 +142,6 @@ pub(super) fn changed(
 
 /// The files and the task of an exercise after a solution is applied, which edits a file or is a
 /// line for the console.
-#[doc(hidden)]
 pub fn solved(folder: &Folder, task: &Task, solution: &Solution) -> Result<(Folder, Task), String> {
     Ok(match solution.console_line() {
         Some(line) => (folder.clone(), task.with_line(line)),
@@ -156,7 +154,6 @@ pub fn solved(folder: &Folder, task: &Task, solution: &Solution) -> Result<(Fold
 /// # Errors
 /// The first mistake, or the first line that does not do what it says. The lines of the `original`
 /// files and of the author's `solution` are not held against the learner.
-#[doc(hidden)]
 pub fn check_edit(original: &Folder, solution: &Solution, edited: &Folder) -> Result<(), String> {
     let misleading = |folder: &Folder| -> Result<Vec<Mistake>, ConfError> {
         let notes = folder.open(HOST)?.confs.into_iter().flat_map(|conf| conf.notes);

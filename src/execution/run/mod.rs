@@ -10,26 +10,20 @@ mod ending_tests;
 mod experiment_tests;
 pub mod explore;
 pub mod lesson;
-#[doc(hidden)]
 pub mod loaded_lesson;
 pub mod matrix;
 pub mod player;
 #[cfg(all(test, feature = "live", target_os = "linux"))]
 mod real_mosquitto;
-#[doc(hidden)]
 pub mod restore_causes;
-#[doc(hidden)]
 pub mod restore_losses;
 pub mod script;
-#[doc(hidden)]
 pub mod slices;
 pub mod spec;
-#[doc(hidden)]
 pub mod story;
 #[cfg(test)]
 mod teacher_tests;
 #[cfg(test)]
 mod tests;
 pub mod timeline;
-#[doc(hidden)]
 pub mod trials;

@@ -231,7 +231,6 @@ impl Script {
 
 /// Like [`Script::timeout_reason`], but with the titles that a window shows in place of ids. None
 /// if the step has no condition.
-#[doc(hidden)]
 pub fn timeout_in_titles(step: &Step, snapshot: &Snapshot) -> Option<String> {
     timeout_text(step, snapshot, |condition| unmet_in_titles(condition, snapshot))
 }

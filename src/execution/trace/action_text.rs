@@ -49,7 +49,6 @@ pub struct ActionText<'a> {
 
 impl Event {
     /// The words for an event that [is a command](Self::is_command).
-    #[doc(hidden)]
     pub fn action_text(&self) -> Option<ActionText<'_>> {
         use MarkEffect::{Breaks, Heals};
         Some(match self {

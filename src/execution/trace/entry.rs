@@ -18,6 +18,7 @@ use twinboard_messaging::mqtt::packet::Publish;
 
 use super::PacketEvent;
 use super::event::Event;
+use super::fact::Fact;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Entry {
@@ -73,6 +74,11 @@ impl<'de> Visitor<'de> for EntryVisitor {
                 "at" => at = Some(map.next_value()?),
                 _ => event = Some(Event::deserialize(NextEvent { name: key, map: &mut map })?),
             }
+        }
+        if let Some(Event::Note(text)) = &event
+            && let Some(fact) = Fact::read(text)
+        {
+            event = Some(fact.into());
         }
         Ok(Entry {
             number: number.ok_or_else(|| A::Error::missing_field("number"))?,

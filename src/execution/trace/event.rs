@@ -17,6 +17,7 @@ use twinboard_messaging::text::visible;
 
 use crate::trace::bridge::BridgeFacts;
 use crate::trace::connection::Connection;
+use crate::trace::fact::Fact;
 use crate::trace::packet::PacketEvent;
 
 /// What can happen in a world.
@@ -62,9 +63,37 @@ pub enum Event {
     Missed { packets: u64 },
     /// Text for people: an error, or a step of a script.
     Note(String),
+    /// A trace file has it as a note: see [`Fact::write`].
+    #[serde(rename = "note", serialize_with = "Fact::write", skip_deserializing)]
+    Fact(Box<Fact>),
+}
+
+impl From<Fact> for Event {
+    fn from(fact: Fact) -> Self {
+        Self::Fact(Box::new(fact))
+    }
 }
 
 impl Event {
+    pub fn is_fact(&self) -> bool {
+        matches!(self, Self::Fact(_))
+    }
+
+    pub(crate) fn fact(&self) -> Option<&Fact> {
+        let Self::Fact(fact) = self else { return None };
+        Some(fact)
+    }
+
+    /// The board and the reason, if a broker has ended by itself or could not be started.
+    pub fn broker_failure(&self) -> Option<(HostName, String)> {
+        match self.fact()? {
+            Fact::BrokerCrashed { board, why } | Fact::BrokerNotStarted { board, why } => {
+                Some((board.clone(), why.clone()))
+            }
+            _ => None,
+        }
+    }
+
     /// Whether there are many such events for each message, packet or subscription. Diagrams and
     /// message paths need them, but lists for people leave them out. A `Published` event is a
     /// detail only for an internal message.
@@ -156,6 +185,7 @@ impl Event {
             Self::Fresh => "everything begins again".to_owned(),
             Self::Missed { packets } => format!("{packets} packets are missing here"),
             Self::Note(text) => text.clone(),
+            Self::Fact(fact) => format!("{fact:?}"),
             _ => {
                 let action = self.action_text().expect("all other events are commands");
                 format!("{}: {}", action.subject, action.short)

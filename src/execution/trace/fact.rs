@@ -2,15 +2,15 @@
 //! has crashed or a disk was erased. Facts are recorded in the trace, so that a saved trace gives
 //! the same verdict as its run. Lists for people leave them out.
 //!
-//! The public [`Event`](super::Event) cannot get new variants without breaking its users, so
-//! `compat/facts.rs` carries each fact in a note.
+//! A trace file has each fact as a note that begins with `$fact `, and goes on in JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::ser::Error as _;
+use serde::{Deserialize, Serialize, Serializer};
 use twinboard_configuration::conf::Engine;
 use twinboard_configuration::conf::rumqttd::{MAX_RETAINED, Refusal};
 use twinboard_configuration::conf::scenario::BreachKind;
@@ -22,9 +22,14 @@ use twinboard_messaging::mqtt::{ClientId, Filter, PacketId};
 
 use super::{Endpoint, Note};
 
+const NOTE_START: &str = "$fact ";
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Fact {
+    /// The JSON of a fact that only a later version knows.
+    #[serde(skip)]
+    Unknown(String),
     /// The system from now on.
     System(Box<SystemFacts>),
     Broker {
@@ -258,6 +263,23 @@ pub struct Conclusion {
     pub is_settled: bool,
     pub breaches: Vec<(BreachKind, String)>,
     pub notes: Vec<Note>,
+}
+
+impl Fact {
+    /// Writes the text of its note.
+    pub(super) fn write<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let json = match self {
+            Self::Unknown(json) => json.clone(),
+            known => serde_json::to_string(known).map_err(S::Error::custom)?,
+        };
+        serializer.serialize_str(&format!("{NOTE_START}{json}"))
+    }
+
+    /// The fact in a note of a trace file, if it has one.
+    pub(super) fn read(note: &str) -> Option<Self> {
+        let json = note.strip_prefix(NOTE_START)?;
+        Some(serde_json::from_str(json).unwrap_or_else(|_| Self::Unknown(json.to_owned())))
+    }
 }
 
 impl SystemFacts {

@@ -5,7 +5,6 @@
 //! Most entries are *details*, such as single packets: see [`Event::is_detail`]. The others are
 //! *notable*, and are listed for people.
 
-#[doc(hidden)]
 pub mod action_text;
 mod bridge;
 mod builder;
@@ -14,28 +13,22 @@ mod connection;
 mod entry;
 mod entry_log;
 mod event;
-#[doc(hidden)]
 pub mod fact;
-#[doc(hidden)]
 pub mod fault_text;
-#[doc(hidden)]
 pub mod names;
 mod note;
 mod packet;
 mod secrets;
 mod sharing;
-#[doc(hidden)]
 pub mod wall_clock;
 
 pub use bridge::BridgeFacts;
 pub use builder::{CableEnds, ObservedPacket, TraceBuilder};
-#[doc(hidden)]
 pub use cable_faults::CableFaults;
 pub use connection::{Connection, Endpoint};
 pub use entry::{Entry, EntryHandler};
 pub use entry_log::EntryLog;
 pub use event::Event;
-#[doc(hidden)]
 pub use note::Note;
 pub use packet::answers_text;
 pub use packet::{PacketEvent, payload_preview, remark};

@@ -75,7 +75,6 @@ impl PacketEvent {
         self.decoded.packet.as_ref().ok()
     }
 
-    #[doc(hidden)]
     pub fn publish(&self) -> Option<&Publish> {
         match self.packet()? {
             Packet::Publish(publish) => Some(publish),
@@ -213,7 +212,6 @@ impl PacketEvent {
 
     /// Why this CONNACK refuses a client, with the code that it has on the wire. Before MQTT 5, that
     /// is a return code from 1 to 5. `None` for any other packet.
-    #[doc(hidden)]
     pub fn refusal_text(&self) -> Option<String> {
         let Packet::ConnAck(answer) = self.packet()? else { return None };
         if !answer.reason.is_error() {
@@ -227,7 +225,6 @@ impl PacketEvent {
 
     /// As [`Self::describe`], for a row of a window: with `summary` in place of the start of a
     /// payload, with words for what a standby's link carries, and without repeating equal answers.
-    #[doc(hidden)]
     pub fn describe_briefly(&self, summary: fn(&[u8]) -> String) -> String {
         let Some(packet) = self.packet() else { return self.describe() };
         let mut words = packet.name().to_owned();

@@ -13,7 +13,6 @@ use twinboard_configuration::conf::secrets::Secrets;
 use twinboard_messaging::mqtt::packet::Connect;
 use twinboard_messaging::mqtt::{ClientId, Filter, Packet, Properties, Property, Topic, codec};
 
-use super::fact::Fact;
 use super::{Connection, Endpoint, Entry, Event, PacketEvent};
 
 /// The keys of an event's JSON below which all texts are topics.
@@ -48,7 +47,7 @@ fn changed_event(event: &Event, secrets: &mut Secrets) -> Option<Event> {
         return None;
     }
     let changed = match event.fact() {
-        Some(fact) => changed_fields::<Fact>(&fact, secrets).map(|fact| fact.map(Event::from)),
+        Some(fact) => changed_fields(fact, secrets).map(|fact| fact.map(Event::from)),
         None => changed_fields(event, secrets),
     };
     // A secret that equals the name of a field has made the event unreadable.
@@ -225,6 +224,7 @@ mod tests {
     use twinboard_messaging::text::hex;
 
     use super::*;
+    use crate::trace::fact::Fact;
     use crate::trace::{CableEnds, TraceBuilder};
 
     #[test]

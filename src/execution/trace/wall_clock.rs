@@ -21,7 +21,7 @@ pub struct WallClock {
 
 impl WallClock {
     pub fn record(&mut self, entry: &Entry) {
-        if let Some(Fact::ClockJumped { ahead_ms }) = entry.event.fact() {
+        if let Some(&Fact::ClockJumped { ahead_ms }) = entry.event.fact() {
             self.add_jump(entry.at, ahead_ms);
         }
     }

@@ -168,8 +168,8 @@ fn row_content(columns: &[Endpoint], entry: &Entry) -> Option<RowContent> {
                 remark: remark(event),
             });
         }
-        event if event.is_fact() => return None,
-        Event::Program { .. }
+        Event::Fact(_)
+        | Event::Program { .. }
         | Event::Bridges(_)
         | Event::SameBrokers(_)
         | Event::AccessLists(_) => return None,

@@ -12,12 +12,10 @@
 //!
 //! `tracker`, `protocol`, `clients` and `ledger` may each use only those before them.
 
-#[doc(hidden)]
 pub mod account;
 mod breach;
 mod causes;
 mod clients;
-#[doc(hidden)]
 pub mod journey;
 pub mod ladder;
 pub mod ledger;
@@ -38,9 +36,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::trace::Note;
 pub use breach::Breach;
-#[doc(hidden)]
 pub use causes::{Cause, Diagnosis, RumqttdLimit};
-#[doc(hidden)]
 pub use clients::Client;
 pub use protocol::UnfinishedMessage;
 pub use retained::{RetainedTopics, disagreements, stale_retained};
@@ -168,7 +164,6 @@ fn conclude(ledger: &Ledger, settled: bool) -> Verdict {
 }
 
 /// For tests: the owed deliveries that a final verdict counts as not done, each with its status.
-#[doc(hidden)]
 pub fn counted_deliveries(
     ledger: &Ledger,
     settled: bool,

@@ -30,7 +30,7 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
-use crate::compat::digests::earlier_files;
+use crate::run::spec::digests::earlier_files;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
 /// The system of a built-in scenario.

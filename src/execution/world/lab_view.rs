@@ -1,8 +1,5 @@
-//! The part of a snapshot that is not released: topics, history, diagnoses, the console,
-//! and the state of the user's own programs. Mostly the windows read it.
-//!
-//! `Snapshot` is a public struct with public fields, so a new field there would break programs that
-//! use the library. New fields go into [`LabView`] instead.
+//! The part of a snapshot that mostly the windows read: topics, history, diagnoses, the console,
+//! and the state of the user's own programs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -36,33 +33,24 @@ pub struct LabView {
     /// The first topics and filters of all packets.
     pub(crate) first_topics: Arc<BTreeSet<String>>,
     /// Sentences about ports that are not those of the conf files.
-    #[doc(hidden)]
     pub notes: Vec<String>,
     /// The topics of the brokers that run.
-    #[doc(hidden)]
     pub topics: BTreeMap<HostName, TopicTable>,
     /// How each sensor and each part of the system has changed over time.
-    #[doc(hidden)]
     pub history: History,
     /// The ways of the messages, as far as packets show them.
     /// [`Snapshot::follower`](super::Snapshot::follower) adds the rest.
-    #[doc(hidden)]
     pub journeys: Journeys,
     /// What each subscriber got, at the time of the verdict.
-    #[doc(hidden)]
     pub account: Arc<Account>,
     /// The bridges that are cut because of a loop, each with the note that says so.
-    #[doc(hidden)]
     pub loop_cuts: BTreeMap<CableName, Arc<str>>,
     /// The first packets that wait in the cables, in order for each connection and direction.
-    #[doc(hidden)]
     pub held: Vec<PacketEvent>,
     /// What a final verdict would find besides the packets: wrong states of programs, and wrong
     /// retained messages.
-    #[doc(hidden)]
     pub breaches: Vec<Breach>,
     /// The user's own clients, in the order of their first connections.
-    #[doc(hidden)]
     pub clients: Vec<Client>,
     /// The built-in programs whose places such clients have taken.
     pub(crate) successors: BTreeMap<NodeName, Successor>,
@@ -70,27 +58,20 @@ pub struct LabView {
     pub(crate) offline_successors: Vec<NodeName>,
     /// The usual mistakes that these clients have made, the newest first; for a program, since its
     /// last start.
-    #[doc(hidden)]
     pub mistakes: Arc<[Diagnosis]>,
     /// All diagnoses: besides `mistakes`, those about config files and about earlier processes.
-    #[doc(hidden)]
     pub causes: Arc<[Diagnosis]>,
     /// Counts of what happens too often to be traced each time, such as attempts to connect.
-    #[doc(hidden)]
     pub totals: Arc<Totals>,
     /// The connections that balancers forward now.
-    #[doc(hidden)]
     pub forwarded: Vec<Arc<Connection>>,
     /// The last lines of the console, oldest first.
-    #[doc(hidden)]
     pub console: Vec<Arc<Run>>,
     /// Why the goal of the last command was not reached. Unlike the last error, this is none if the
     /// goal already held.
     pub(crate) why_not_done: Option<String>,
-    #[doc(hidden)]
     pub wall_clock: WallClock,
     /// None in simulated time.
-    #[doc(hidden)]
     pub live: Option<LiveView>,
 }
 
@@ -178,19 +159,16 @@ impl CommandView {
 impl LabView {
     /// The output and behaviour of one of the user's programs; `None` for a built-in program, and
     /// in simulated time.
-    #[doc(hidden)]
     pub fn command(&self, program: &NodeName) -> Option<&CommandView> {
         self.live.as_ref()?.programs.get(program)
     }
 
     /// How often a client has tried to connect through this cable.
-    #[doc(hidden)]
     pub fn attempts(&self, cable: &str) -> Attempts {
         self.totals.attempts.get(&CableName::new(cable)).copied().unwrap_or_default()
     }
 
     /// The client of one of the user's programs: a connected one, or else its last one.
-    #[doc(hidden)]
     pub fn client_of(&self, program: &NodeName) -> Option<&Client> {
         let clients = self.clients.iter().filter(|client| client.belongs_to(program));
         clients.max_by_key(|client| {

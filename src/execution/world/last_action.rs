@@ -16,7 +16,6 @@ const MAX_SEARCHED: usize = 2_000;
 impl Snapshot {
     /// The entry of the last click on a sensor, or of the last message; none if its packets are not
     /// known any more.
-    #[doc(hidden)]
     pub fn last_click_or_message(&self) -> Option<&Arc<Entry>> {
         if let Some(click) = self.trace.iter().rev().find(|entry| self.is_click(entry))
             && click.number >= self.entries.first_number()

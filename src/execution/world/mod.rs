@@ -13,42 +13,31 @@ mod cable_events;
 mod cable_faults_tests;
 mod commands;
 pub mod condition;
-#[doc(hidden)]
 pub mod console;
-#[doc(hidden)]
 pub mod fixtures;
-#[doc(hidden)]
 pub mod history;
-#[doc(hidden)]
 pub mod lab_view;
 mod last_action;
 #[cfg(feature = "live")]
 pub mod live;
 mod observed;
 pub(crate) mod printed_error;
-#[doc(hidden)]
 pub mod reading;
 mod record;
-#[doc(hidden)]
 pub mod request;
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub mod running;
 pub mod sim;
 pub mod snapshot;
-#[doc(hidden)]
 pub mod snapshot_sender;
-#[doc(hidden)]
 pub mod stored_data;
 mod tallies;
 mod view;
 #[cfg(feature = "live")]
 pub mod watch;
 
-#[doc(hidden)]
 pub use reading::consistency::is_at_rest;
 pub use reading::consistency::{check_programs, false_claims};
-#[doc(hidden)]
 pub use record::Memory;
 #[cfg(feature = "live")]
 pub use running::RunningWorld;

@@ -147,7 +147,6 @@ pub struct BrokerView {
 
 impl BrokerView {
     /// Whether it is Twinboard's own broker, which also reports what it does with each message.
-    #[doc(hidden)]
     pub fn is_native(&self) -> bool {
         self.engine.parse() == Ok(Engine::Native)
     }
@@ -300,7 +299,6 @@ pub struct ProgramView {
 
 impl ProgramView {
     /// Whether it has a shared subscription, so that others get some of the messages instead.
-    #[doc(hidden)]
     pub fn shares_messages(&self) -> bool {
         self.setup.facts.subscribes.iter().any(|(filter, _)| filter.group().is_some())
     }
@@ -325,7 +323,6 @@ impl Snapshot {
     }
 
     /// The verdict that the command line would give now, if nothing were under way.
-    #[doc(hidden)]
     pub fn full_verdict(&self) -> Verdict {
         let mut verdict = Verdict::clone(&self.verdict);
         // A final verdict has them already.
@@ -353,14 +350,12 @@ impl Snapshot {
 
     /// The broker to which a program's cable leads; none for a balancer, or a broker outside the
     /// system.
-    #[doc(hidden)]
     pub fn broker_of(&self, program: &ProgramView) -> Option<&HostName> {
         let cable = self.cables.iter().find(|cable| cable.name.as_str() == program.name.as_str());
         cable?.target.as_board()
     }
 
     /// A program through which the user can publish at the broker of a board.
-    #[doc(hidden)]
     pub fn publisher_at(&self, board: &HostName) -> Option<&ProgramView> {
         self.programs().map(|(_, program)| program).find(|program| {
             program.run == RunState::Running
@@ -392,12 +387,10 @@ impl Snapshot {
 
 impl CableView {
     /// Whether the cable holds each packet until a command lets it pass.
-    #[doc(hidden)]
     pub fn is_holding(&self) -> bool {
         self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Hold(_)))
     }
 
-    #[doc(hidden)]
     pub fn is_in_slow_motion(&self) -> bool {
         let mut faults = self.faults.iter();
         faults.any(|fault| matches!(fault.kind, FaultKind::Hold(hold) if hold.only_messages))
@@ -420,7 +413,6 @@ impl HostView {
     }
 
     /// Why the host's broker cannot save, in a few words; none if it can.
-    #[doc(hidden)]
     pub fn disk_trouble(&self) -> Option<&str> {
         let trouble = self.broker()?.store_trouble.as_deref();
         // The status of a standby does not tell of its disk.
@@ -449,7 +441,6 @@ impl HostView {
 
 impl NodeView {
     /// Whether the node is a `mosquitto_pub` or `mosquitto_sub` client from the lab's console.
-    #[doc(hidden)]
     pub fn is_of_console(&self) -> bool {
         matches!(self, Self::Program(program) if program.setup.line().is_some())
     }

@@ -46,7 +46,6 @@ pub struct WatchedBrokers {
     /// The number of the last entry.
     number: u64,
     /// A sentence for each broker that was dialled and has never answered, by its index.
-    #[doc(hidden)]
     pub unreachable: std::collections::BTreeMap<usize, String>,
 }
 
@@ -82,7 +81,6 @@ impl WatchedBrokers {
     }
 
     /// As [`Self::start`]. Each cable listens at the given address of this machine.
-    #[doc(hidden)]
     pub fn start_at(addresses: &[(Address, SocketAddr)]) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -221,7 +219,6 @@ impl WatchedBrokers {
         });
     }
 
-    #[doc(hidden)]
     pub fn entry(&mut self, at: Duration, event: Event) -> Arc<Entry> {
         self.number += 1;
         Arc::new(Entry { number: self.number, at, event })

@@ -149,7 +149,6 @@ impl Event {
     }
 
     /// The same event with another name for its client, for its sentence.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_client(&self, name: impl FnOnce(&ClientId) -> String) -> Self {
         let mut event = self.clone();
@@ -212,7 +211,6 @@ pub enum WaitReason {
 }
 
 /// What the log says of a bridge when it has connected. `bench` waits for it.
-#[doc(hidden)]
 pub const BRIDGE_UP: &str = "is connected";
 
 /// Why a session does not get a message.

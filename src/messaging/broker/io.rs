@@ -16,7 +16,6 @@ use crate::mqtt::{ClientId, Packet};
 pub use super::ids::{BridgeNumber, ConnId};
 
 /// The reason that a broker shows while its disk is full. The checksums of saved runs depend on these words.
-#[doc(hidden)]
 pub const DISK_FULL: &str = "the disk is full";
 
 /// What the caller reports to a broker.

@@ -26,7 +26,6 @@ pub mod event;
 mod ids;
 pub mod io;
 mod monitoring;
-#[doc(hidden)]
 pub mod reasons;
 mod routing;
 mod sessions;
@@ -39,21 +38,18 @@ mod tests;
 mod timers;
 
 pub use self::access::{Access, AccessRules, acl, password, service};
-#[doc(hidden)]
 pub use self::backlog::list::longest_backlog_time;
 pub use self::bridges::{cluster, peer};
 pub use self::connections::http;
 pub use self::event::Event;
 pub use self::io::{BridgeCommand, BridgeNumber, ConnId, Input, Output};
 pub use self::monitoring::status::{self, Status};
-#[doc(hidden)]
 pub use self::monitoring::{
     inventory,
     state_change::{MovedMessage, MovedSession, StateChange},
     sys_values::is_reserved_topic,
     topics,
 };
-#[doc(hidden)]
 pub use self::settings::differences;
 pub use self::settings::differences::MosquittoVersion;
 pub use self::settings::transport::{self, Transport};
@@ -244,7 +240,6 @@ impl Broker {
     }
 
     /// Publishes a message of the broker itself. No access list applies to that.
-    #[doc(hidden)]
     pub fn publish_own(&mut self, message: crate::mqtt::Message, outputs: &mut Vec<Output>) {
         self.publish_message(message, None);
         self.finish_input(outputs);

@@ -108,7 +108,6 @@ impl Ending {
 
 impl DropReason {
     /// Why a broker has refused a message, if it has closed a connection with this text for that.
-    #[doc(hidden)]
     pub fn of_ending(text: &str) -> Option<Self> {
         [Self::Store, Self::Memory, Self::BridgeFull]
             .into_iter()

@@ -36,5 +36,4 @@ pub use state::{Cable, CableCommand, CableState, Decision, PacketOutcome};
 /// Why a connection ended, if nothing went wrong. Stored traces have this text, so it must not change.
 pub const CLOSED_BY_BOTH: &str = "both ends closed the connection";
 /// Why a connection ended whose dialer has not reacted when the other end closed it.
-#[doc(hidden)]
 pub const CLOSED_BY_TARGET: &str = "the broker closed the connection, and the client did not react";

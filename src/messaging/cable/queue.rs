@@ -96,7 +96,6 @@ impl PacketQueue {
     }
 
     /// The packets that wait, in order, each with the time at which it came to the cable.
-    #[doc(hidden)]
     pub fn waiting_since(&self) -> impl Iterator<Item = (Duration, Bytes)> {
         self.waiting.iter().map(|packet| (packet.arrived, packet.bytes.clone()))
     }

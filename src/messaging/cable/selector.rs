@@ -60,7 +60,6 @@ impl PacketSelector {
     }
 
     /// Whether a packet is one of those that the selector counts.
-    #[doc(hidden)]
     pub fn matches(&self, kind: PacketKind, client: Option<&str>, topic: Option<&Topic>) -> bool {
         let kind_matches = self.packet.map_or(!kind.is_ping(), |wanted| wanted == kind);
         let client_matches = self.client.as_deref().is_none_or(|id| client == Some(id));

@@ -207,7 +207,6 @@ impl Cable {
 
     /// For a copy of a cable that decides nothing: counts a packet that the fault with this name has selected at the
     /// real cable. `is_match` tells apart two faults of one kind, and the older one counts if both match.
-    #[doc(hidden)]
     pub fn count_selected(
         &mut self,
         name: &str,

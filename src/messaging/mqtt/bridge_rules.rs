@@ -129,7 +129,6 @@ impl BridgeRules {
     /// What a bridge makes of a message from its remote broker: the rule with the highest QoS, the local topic, and
     /// the QoS. Without a rule, the message has come by a subscription of earlier rules. A bridge that
     /// `is_like_mosquitto` accepts it all the same, and lowers no QoS.
-    #[doc(hidden)]
     pub fn take_in(
         &self,
         topic: &Topic,

@@ -5,14 +5,12 @@
 pub mod bridge_rules;
 pub mod codec;
 pub mod filter;
-#[doc(hidden)]
 pub mod heartbeat_topic;
 pub mod kind;
 pub mod message;
 pub mod packet;
 pub mod properties;
 pub mod reason;
-#[doc(hidden)]
 pub mod reused_id;
 pub mod rule;
 mod serde_text;

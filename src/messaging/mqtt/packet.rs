@@ -36,7 +36,6 @@ pub struct ClientId(Arc<str>);
 impl ClientId {
     /// Twinboard adds this to the id of a client for whom it reads rumqttd's retained messages on a
     /// second connection.
-    #[doc(hidden)]
     pub const RETAINED_SUFFIX: &str = "-retained";
 
     /// Any UTF-8 string is a client identifier. The broker decides whether it accepts an empty one.
@@ -190,7 +189,6 @@ impl Connect {
     }
 
     /// Whether Twinboard reads retained messages on this connection, on behalf of another client.
-    #[doc(hidden)]
     pub fn is_of_retained_query(&self) -> bool {
         self.client_id.as_str().ends_with(ClientId::RETAINED_SUFFIX)
             && *self == Self::of_retained_query(self.client_id.clone())

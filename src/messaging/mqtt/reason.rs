@@ -114,7 +114,6 @@ impl Reason {
     }
 
     /// Its words, without its code.
-    #[doc(hidden)]
     pub fn name(self) -> &'static str {
         let known = NAMES.iter().find(|(reason, _)| *reason == self);
         let (_, name) = known.expect("every reason has a name");

@@ -29,7 +29,6 @@ pub enum Direction {
 }
 
 impl Direction {
-    #[doc(hidden)]
     #[must_use]
     pub fn opposite(self) -> Self {
         match self {
@@ -106,7 +105,6 @@ impl TryFrom<RuleParts> for BridgeRule {
 
 impl BridgeRule {
     /// The narrowest pattern for a topic that each mosquitto can read: version 2.0 takes none with a blank.
-    #[doc(hidden)]
     pub fn pattern_for(topic: &Topic) -> String {
         let levels =
             topic.levels().map(|level| if level.contains([' ', '"']) { "+" } else { level });

@@ -76,7 +76,6 @@ impl Translator {
     /// Makes translators as [`Self::for_listeners`] does. `text_indexes` says which listeners have
     /// `protocol text`. Their clients wait in `hold` while the broker is a standby. A broker that
     /// `is_disabled` only passes requests on to its bridges.
-    #[doc(hidden)]
     pub fn with_text_listeners(
         listeners: &[(u16, &Transport)],
         text_indexes: &BTreeSet<usize>,
@@ -101,7 +100,6 @@ impl Translator {
     }
 
     /// A translator for lines of text over plain TCP.
-    #[doc(hidden)]
     pub fn for_text(hold: Option<Arc<TextHold>>) -> Arc<Self> {
         Arc::new(Self { protocol: Protocol::Mqtt, is_text: true, hold, api: None, tls: None })
     }
@@ -143,7 +141,6 @@ impl Translator {
     }
 
     /// Lets an HTTP listener report its answers from now on.
-    #[doc(hidden)]
     pub fn report_answers(&self, handler: impl FnOnce() -> AnswerHandler) {
         if let Some(api) = &self.api {
             api.on_answer.get_or_init(handler);
@@ -151,7 +148,6 @@ impl Translator {
     }
 
     /// Whether the listener stays open while its broker is a standby.
-    #[doc(hidden)]
     pub fn holds_clients(&self) -> bool {
         self.hold.is_some()
     }

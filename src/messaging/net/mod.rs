@@ -31,38 +31,28 @@ pub use self::broker::durable_store::{
     DurableStore, OpenStore, StoreReporter, adopt_copy, sqlite_store,
 };
 pub use self::broker::gossip::{Membership, NodeLog, join_cluster};
-#[doc(hidden)]
 pub use self::broker::handle::StateHandler;
 pub use self::broker::handle::{BrokerHandle, EventHandler, StartOptions, StopError};
 pub use self::broker::inbox::LocalConnector;
 pub use self::broker::known_nodes::KnownNodes;
-#[doc(hidden)]
 pub use self::cable::closed_ports::ClosedPorts;
 pub use self::cable::event::{
     CableEvent, CableEventHandler, CableEventKind, ConnectionCounter, Observer,
 };
 pub use self::cable::listener::{CableConnector, CableListener, Target};
-#[doc(hidden)]
 pub use self::cable::shared_cable::Contact;
 pub use self::cable::shared_cable::{CableStatus, SharedCable};
-#[doc(hidden)]
 pub use self::cable::switchboard::{Ownership, ProgramRoute, Switchboard};
-#[doc(hidden)]
 pub use self::http::server::AnswerHandler;
-#[doc(hidden)]
 pub use self::text::hold::TextHold;
 pub use self::transport::bind::{BindError, PAGE_PORT, PortOwner, bind, page_address};
 pub use self::transport::dial::Route;
-#[doc(hidden)]
 pub use self::transport::port_guard::PortGuard;
 pub use self::transport::query::QueryClient;
-#[doc(hidden)]
 pub use self::transport::retained::RetainedQuery;
-#[doc(hidden)]
 pub use self::transport::tls;
 pub use balancer::{BalancedBroker, Balancer, BalancerOptions, ChangeHandler};
 pub use clock::Clock;
-#[doc(hidden)]
 pub use clock::JumpDetector;
 pub use handshakes::Translator;
 

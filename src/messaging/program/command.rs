@@ -186,7 +186,6 @@ impl Mirror {
 
     /// The mirror of a client that has taken the place of the built-in program with this setup. It
     /// reads the sensors only on that program's topics.
-    #[doc(hidden)]
     pub fn in_place_of(setup: &Setup) -> Self {
         let sensors = setup.sensors.to_vec();
         let is_bound = vec![true; sensors.len()];

@@ -25,7 +25,6 @@ pub fn is_internal(topic: &Topic) -> bool {
 }
 
 /// Whether a topic or a filter is that of a fence. The windows do not show these.
-#[doc(hidden)]
 pub fn is_fence(topic: &str) -> bool {
     topic.strip_prefix(INTERNAL_TOPICS).is_some_and(|rest| rest.starts_with("fence/"))
 }

@@ -102,25 +102,19 @@ pub struct Setup {
     pub kind: &'static Kind,
     pub facts: Arc<Facts>,
     /// Whether it is a program of the user whose address is a listener with `protocol text`.
-    #[doc(hidden)]
     pub sends_text: bool,
     keys: Vec<(String, Value)>,
     start: Start,
     source: Source,
     sensor_keys: Arc<BTreeMap<SensorName, String>>,
     /// For the sensors of other boards, if the user has described them.
-    #[doc(hidden)]
     pub tiles: Arc<[TileReader]>,
     /// Its own sensors and those of others, if it is built in.
-    #[doc(hidden)]
     pub sensors: Arc<[super::sensors::Sensor]>,
     /// The topics that carry these sensors.
-    #[doc(hidden)]
     pub sensor_topics: Arc<[SensorTopic]>,
-    #[doc(hidden)]
     pub heartbeats: Arc<heartbeat::Heartbeats>,
     /// The topics on which others set its sensors.
-    #[doc(hidden)]
     pub command_topics: Arc<[SensorTopic]>,
 }
 
@@ -158,33 +152,28 @@ impl Setup {
     }
 
     /// False for the user's own programs, and for the clients of the console.
-    #[doc(hidden)]
     pub fn is_built_in(&self) -> bool {
         matches!(self.source, Source::BuiltIn)
     }
 
     /// Whether a window has something to show for it. One of the user's clients needs sensors for that.
-    #[doc(hidden)]
     pub fn has_window_content(&self) -> bool {
         self.is_built_in() || !self.facts.sensors.is_empty()
     }
 
     /// What it executes, if it is a program of the user.
-    #[doc(hidden)]
     pub fn command(&self) -> Option<&Arc<command::Settings>> {
         let Source::Command(settings) = &self.source else { return None };
         Some(settings)
     }
 
     /// The key of a sensor in messages; none in the kinds whose sensors are built in.
-    #[doc(hidden)]
     pub fn key_of(&self, sensor: &SensorName) -> Option<&str> {
         self.sensor_keys.get(sensor).map(String::as_str)
     }
 
     /// The states of its sensors in a payload on one of its `sensor_topics`, as it would read them.
     /// A sensor that the payload lacks is unknown. None if it would ignore the message.
-    #[doc(hidden)]
     pub fn states_in(&self, topic: &SensorTopic, payload: &[u8]) -> Option<Vec<SensorState>> {
         let found = payload::parse_with_failures(payload, topic, &self.sensors, false).ok()?;
         let states = topic.keys.iter().filter_map(|(_, place)| *place).map(|place| {
@@ -199,7 +188,6 @@ impl Setup {
     }
 
     /// Whether it is a counter that waits for its tallies in simulated time, too.
-    #[doc(hidden)]
     pub fn waits_for_tallies(&self) -> bool {
         self.keys.iter().any(|(key, value)| {
             key == super::count::WAITS_FOR_TALLIES && value.as_bool() == Some(true)
@@ -207,20 +195,17 @@ impl Setup {
     }
 
     /// The keys of its kind, as `scenario.toml` has them. Tiles have the descriptions of their sensors, too.
-    #[doc(hidden)]
     pub fn written_keys(&self) -> impl Iterator<Item = (String, Value)> {
         self.keys.iter().cloned()
     }
 
     /// Its line, if it is a client of the console.
-    #[doc(hidden)]
     pub fn line(&self) -> Option<&Arc<Line>> {
         let Source::Console(line) = &self.source else { return None };
         Some(line)
     }
 
     /// The program's end of a new MQTT session.
-    #[doc(hidden)]
     pub fn session(&self, link: Link) -> Session {
         let mut session = Session::new(self.facts.session.clone(), link);
         if self.heartbeats.are_expected() {
@@ -291,7 +276,6 @@ impl Setup {
     }
 
     /// The same program with another QoS or retain flag in what it publishes.
-    #[doc(hidden)]
     pub fn change_messages(&mut self, change: fn(&mut Message)) {
         let original = Arc::clone(&self.start);
         self.start = start(move |seed, bridge_topic| WithChangedMessages {

@@ -15,21 +15,16 @@ pub const MAX_IN_FLIGHT: u16 = 20;
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     /// The wait before the first dial after a lost connection.
-    #[doc(hidden)]
     pub first_wait: Duration,
     /// The longest wait between two dials. The wait doubles up to this value.
-    #[doc(hidden)]
     pub longest_wait: Duration,
     /// After a connection of at least this length, the wait is `first_wait` again. So a connection
     /// that is always lost at once is not dialled too often.
-    #[doc(hidden)]
     pub stable_after: Duration,
     /// How long a polite stop may take in total.
-    #[doc(hidden)]
     pub stop: Duration,
     /// How long the broker may take to answer. MQTT 3.1.1 resends nothing on an open connection
     /// [MQTT-4.4.0-1], so after a lost answer only a new connection helps.
-    #[doc(hidden)]
     pub answer: Duration,
 }
 

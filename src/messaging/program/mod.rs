@@ -15,9 +15,7 @@
 pub mod alarm;
 mod clicks;
 pub mod client;
-#[doc(hidden)]
 pub mod command;
-#[doc(hidden)]
 pub mod console;
 pub mod count;
 #[cfg(feature = "live")]
@@ -26,9 +24,7 @@ pub mod event;
 pub mod fence;
 pub mod keys;
 pub mod kind;
-#[doc(hidden)]
 pub mod limits;
-#[doc(hidden)]
 pub mod public_words;
 pub mod relay;
 mod resubscribe;
@@ -157,10 +153,8 @@ pub trait Program: CloneProgram + Send + Sync {
         false
     }
     /// Takes the states of the process that it replaces after an edit, before its first input.
-    #[doc(hidden)]
     fn take_over(&mut self, _handover: sensors::handover::Handover) {}
     /// Tells a program on a real machine which of its sensors have no current reading.
-    #[doc(hidden)]
     fn set_unread(&mut self, _unread: &sensors::heartbeat::UnreadSensors) {}
     /// What the program's window may show.
     fn state(&self) -> &ProgramState;

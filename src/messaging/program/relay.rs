@@ -3,7 +3,7 @@
 //! standby.
 //!
 //! It has nothing to do with the relays of `world/live/rumqttd_relay`. Its type is therefore
-//! `Worker`, and only its released names say `relay`.
+//! `Worker`, and only its names in files say `relay`.
 //!
 //! ```text
 //! primary: topic ---> work ---> to

@@ -38,13 +38,11 @@ impl SensorName {
     }
 
     /// The number that people see in its [label](Self::label): 2 for both `2` and `sensor2`.
-    #[doc(hidden)]
     pub fn shown_number(&self) -> Option<u8> {
         Self::from(self.0.strip_prefix("sensor").unwrap_or(&self.0)).number()
     }
 
     /// For a tile or the start of a sentence: "Sensor 2". Any other name stays as it was typed.
-    #[doc(hidden)]
     pub fn label(&self) -> String {
         match self.shown_number() {
             Some(number) => format!("Sensor {number}"),
@@ -145,7 +143,6 @@ pub struct SensorState {
 }
 
 /// For example "sensors 1, 2, 3"; empty without sensors.
-#[doc(hidden)]
 pub fn list<'a>(names: impl IntoIterator<Item = &'a SensorName>) -> String {
     let names: Vec<_> = names.into_iter().collect();
     let all = || names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
@@ -160,30 +157,24 @@ pub fn list<'a>(names: impl IntoIterator<Item = &'a SensorName>) -> String {
 /// The message that brought the state of a sensor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateMessage {
-    #[doc(hidden)]
     pub topic: Topic,
     /// A program takes all that comes before its retained messages for [`Kept::Session`]. In a
     /// snapshot, that is checked against the trace.
-    #[doc(hidden)]
     pub kept: Option<Kept>,
     /// Whether the topic's retained message has brought this state too.
-    #[doc(hidden)]
     pub is_retained: bool,
     /// Whether its publishers can still send another one.
     pub(crate) liveness: Liveness,
     /// The whole value, of which a window may show only the beginning.
     pub(crate) value: serde_json::Value,
     /// At a start: the other topic that had another state for this sensor.
-    #[doc(hidden)]
     pub differs_from: Option<Topic>,
     /// At a start: how the queue of the session has changed this sensor, if the program can tell.
-    #[doc(hidden)]
     pub queued: Arc<[QueuedChange]>,
 }
 
 /// A change of a sensor that has waited in the queue of a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct QueuedChange {
     /// A later change of any sensor has a higher number.
     pub order: usize,
@@ -193,7 +184,6 @@ pub struct QueuedChange {
 
 /// What [heartbeats](super::sensors::heartbeat) show of the source of a state, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum Liveness {
     /// Its last heartbeat came at this time.
     Gone {
@@ -208,7 +198,6 @@ pub enum Liveness {
 
 /// Where a broker had kept a message before a program got it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Kept {
     Retained,
     /// It waited in the program's session.
@@ -221,17 +210,14 @@ impl SensorState {
         Self { name, place, ..Self::default() }
     }
 
-    #[doc(hidden)]
     pub fn liveness(&self) -> Liveness {
         self.message.as_ref().map_or(Liveness::NotWatched, |message| message.liveness)
     }
 
-    #[doc(hidden)]
     pub fn is_source_gone(&self) -> bool {
         matches!(self.liveness(), Liveness::Gone { .. })
     }
 
-    #[doc(hidden)]
     pub fn is_not_confirmed(&self) -> bool {
         self.liveness() == Liveness::NotConfirmed
     }

@@ -39,7 +39,6 @@ pub struct Session {
     /// Whether it stays away after its connection ends.
     pub is_stopped: bool,
     /// The keep-alive interval of a program.
-    #[doc(hidden)]
     pub keep_alive: Duration,
     /// For a `mosquitto_sub` of the console: whether it has received all that it waits for.
     pub(super) progress: Option<SubscriberProgress>,
@@ -169,7 +168,6 @@ impl Session {
 
     /// The DISCONNECT with which the client leaves. An interrupted `mosquitto_sub` with MQTT 5 asks
     /// for its will to be published.
-    #[doc(hidden)]
     pub fn farewell(&self) -> Packet {
         let is_interrupted = self.progress.as_ref().is_some_and(|progress| !progress.has_enough());
         let keeps_will = is_interrupted && self.options.level == ProtocolLevel::V5;
@@ -179,7 +177,6 @@ impl Session {
     }
 
     /// Whether it is a `mosquitto_sub` that is about to end, and leaves further messages unacknowledged.
-    #[doc(hidden)]
     pub fn ignores_messages(&self) -> bool {
         self.progress.as_ref().is_some_and(SubscriberProgress::has_enough)
     }

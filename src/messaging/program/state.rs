@@ -72,7 +72,6 @@ pub struct Count {
 
 impl Count {
     /// The name, in the singular for one: "alarm".
-    #[doc(hidden)]
     pub fn noun(&self) -> &'static str {
         match self.name.strip_suffix('s') {
             Some(singular) if self.number == 1 => singular,
@@ -154,7 +153,6 @@ impl Shown {
     }
 
     /// The [`summary`](Self::summary), with a text for each number.
-    #[doc(hidden)]
     pub fn summary_parts(&self) -> Option<(Vec<String>, Level)> {
         let mut counts = self.counts.iter();
         let first = counts.next()?;
@@ -197,37 +195,28 @@ pub fn group_digits(count: u64) -> String {
 }
 
 /// The count of a tally that needs time for each message: how many have arrived, and wait for that.
-#[doc(hidden)]
 pub const TO_PROCESS: &str = "to process";
 /// The key of a tally's count of the gaps in its numbers.
-#[doc(hidden)]
 pub const MISSING: &str = "missing";
 /// The key of a tally's count of the numbers that it got again.
-#[doc(hidden)]
 pub const DOUBLED: &str = "doubled";
 /// The key of a tally's count of the numbers that it got.
-#[doc(hidden)]
 pub const RECEIVED: &str = "received";
 /// The key of a tally's count of the numbers that came after a higher one.
-#[doc(hidden)]
 pub const OUT_OF_ORDER: &str = "out of order";
 /// The key of a counter's count of the numbers that it has sent.
-#[doc(hidden)]
 pub const PUBLISHED: &str = "published";
 /// The key of a counter's count of the numbers that its broker has answered.
-#[doc(hidden)]
 pub const ACKNOWLEDGED: &str = "acknowledged";
 
 impl ProgramState {
     /// Whether the program checks numbered messages.
-    #[doc(hidden)]
     pub fn is_tally(&self) -> bool {
         self.shown.number(MISSING).is_some()
     }
 
     /// The counts, with names for people. Scripts know a tally's first count as `received`, but it
     /// lacks the messages that are not processed yet, and those without a number.
-    #[doc(hidden)]
     pub fn captioned_counts(&self) -> Vec<Count> {
         let mut counts = self.shown.counts.clone();
         if let Some(count) = counts.iter_mut().find(|count| count.name == DOUBLED) {
@@ -251,7 +240,6 @@ impl ProgramState {
     }
 
     /// The sensors of other boards that pass a test, such as "sensors 1, 2, 3"; none if none does.
-    #[doc(hidden)]
     pub fn list_remote(&self, test: impl Fn(&SensorState) -> bool) -> Option<String> {
         let chosen = self.remote_sensors.iter().filter(|sensor| test(sensor));
         let names = super::sensor::list(chosen.map(|sensor| &sensor.name));
@@ -259,7 +247,6 @@ impl ProgramState {
     }
 
     /// What the program itself knows that could keep a change of another board's sensor from it.
-    #[doc(hidden)]
     pub fn doubt(&self, sensor: &SensorState) -> Option<Doubt> {
         if sensor.of.is_none() || sensor.state.is_none() {
             return None;
@@ -288,14 +275,12 @@ impl ProgramState {
 
 /// Why a state that a program shows may be out of date, and since when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Doubt {
     pub reason: DoubtReason,
     pub since: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum DoubtReason {
     NoHeartbeat,
     Offline,

@@ -38,9 +38,7 @@ mod tests;
 
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use self::label::{is_routine, label};
-#[doc(hidden)]
 pub use self::observer::StateObserver;
 use crate::broker::{
     BridgeNumber, Broker, Commit, ConnId, Input, Output, Record, Settings, Status, StoredState,
@@ -52,7 +50,6 @@ use pair::Pair;
 pub const LINK: BridgeNumber = BridgeNumber(usize::MAX);
 
 /// Whether this is the client id with which one machine connects to the other one.
-#[doc(hidden)]
 pub fn is_link(client: &ClientId) -> bool {
     client.as_str() == link::TOPIC
 }

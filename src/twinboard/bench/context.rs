@@ -24,7 +24,7 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const KEEP_ALIVE_S: u16 = 50_000;
 
 /// The brokers, ready for a load.
-pub struct LoadContext<'a> {
+pub(crate) struct LoadContext<'a> {
     pub target: &'a RunningTarget,
     pub options: &'a Options,
     pub stop: &'a AtomicBool,
@@ -33,7 +33,7 @@ pub struct LoadContext<'a> {
 impl LoadContext<'_> {
     /// Connects a client and waits for CONNACK. Returns its connection, and how many unacknowledged
     /// messages the broker allows.
-    pub fn connect(
+    pub(crate) fn connect(
         &self,
         net: &mut Net,
         nodes: &[SocketAddr],
@@ -47,12 +47,16 @@ impl LoadContext<'_> {
     }
 
     /// Connects a publisher. Returns its connection and its limit of unacknowledged messages.
-    pub fn publisher(&self, net: &mut Net, name: &str) -> Result<(ConnectionId, u16), LoadError> {
+    pub(crate) fn publisher(
+        &self,
+        net: &mut Net,
+        name: &str,
+    ) -> Result<(ConnectionId, u16), LoadError> {
         let (connection, allowed) = self.connect(net, &self.target.publish_to, name)?;
         Ok((connection, self.options.window.min(allowed)))
     }
 
-    pub fn publish_options<'t>(
+    pub(crate) fn publish_options<'t>(
         &self,
         topic: &'t str,
         qos: u8,
@@ -71,7 +75,7 @@ impl LoadContext<'_> {
     }
 
     /// Connects a subscriber and waits for SUBACK.
-    pub fn subscribe(
+    pub(crate) fn subscribe(
         &self,
         net: &mut Net,
         name: &str,
@@ -84,7 +88,7 @@ impl LoadContext<'_> {
     }
 
     /// Adds subscriptions to a connection and waits for SUBACK.
-    pub fn add_subscriptions(
+    pub(crate) fn add_subscriptions(
         &self,
         net: &mut Net,
         connection: ConnectionId,
@@ -97,7 +101,7 @@ impl LoadContext<'_> {
     }
 
     /// Writes the CONNECT of the client with this name.
-    pub fn write_connect(&self, out: &mut Vec<u8>, name: &str) {
+    pub(crate) fn write_connect(&self, out: &mut Vec<u8>, name: &str) {
         let options = ConnectOptions {
             protocol: self.options.protocol,
             client_id: &format!("{}{name}", self.target.client_prefix),
@@ -108,21 +112,21 @@ impl LoadContext<'_> {
     }
 
     /// The whole topic or filter that ends with `name`.
-    pub fn topic(&self, name: &str) -> String {
+    pub(crate) fn topic(&self, name: &str) -> String {
         format!("{}{name}", self.target.topic_prefix)
     }
 
-    pub fn check_stop(&self) -> Result<(), LoadError> {
+    pub(crate) fn check_stop(&self) -> Result<(), LoadError> {
         if self.stop.load(Ordering::Relaxed) { Err(LoadError::Stopped) } else { Ok(()) }
     }
 
     /// The processor time of all brokers so far.
-    pub fn cpu(&self) -> Option<Duration> {
+    pub(crate) fn cpu(&self) -> Option<Duration> {
         self.target.sum(process_usage::cpu)
     }
 
     /// The physical memory of all brokers, in bytes.
-    pub fn memory(&self) -> Option<u64> {
+    pub(crate) fn memory(&self) -> Option<u64> {
         self.target.sum(process_usage::memory)
     }
 

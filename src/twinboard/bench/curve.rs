@@ -14,7 +14,7 @@ use crate::bench::results::{Spread, to_f64};
 /// What grows, and what is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Measure {
+pub(crate) enum Measure {
     Connections,
     Retained,
     Subscriptions,
@@ -22,7 +22,7 @@ pub enum Measure {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Point {
+pub(crate) struct Point {
     /// The number of connections, retained topics or subscriptions.
     pub count: u64,
     /// The broker's processor time per message in microseconds; for restarts, seconds.
@@ -35,14 +35,14 @@ pub struct Point {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct Curve {
+pub(crate) struct Curve {
     pub measure: Measure,
     pub target: String,
     pub points: Vec<Point>,
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct Growth {
+pub(crate) struct Growth {
     pub options: Options,
     pub curves: Vec<Curve>,
     pub errors: Vec<String>,
@@ -50,11 +50,11 @@ pub struct Growth {
 
 impl Measure {
     /// In the order in which they are measured.
-    pub const ALL: [Self; 4] =
+    pub(crate) const ALL: [Self; 4] =
         [Self::Connections, Self::Retained, Self::Subscriptions, Self::Restart];
 
     /// A description with the unit.
-    pub fn what(self) -> &'static str {
+    pub(crate) fn what(self) -> &'static str {
         match self {
             Self::Connections => "CPU µs per message, with connections",
             Self::Retained => "CPU µs per retained message, with retained topics",
@@ -64,14 +64,14 @@ impl Measure {
     }
 
     /// Whether this target can be measured.
-    pub fn applies_to(self, target: &Target) -> bool {
+    pub(crate) fn applies_to(self, target: &Target) -> bool {
         self != Self::Restart || *target == Target::Durable
     }
 }
 
 impl Growth {
     /// Draws a table with one row for each curve, one column for each step.
-    pub fn table(&self, style: Style) -> String {
+    pub(crate) fn table(&self, style: Style) -> String {
         let mut counts: Vec<_> =
             self.curves.iter().flat_map(|curve| &curve.points).map(|point| point.count).collect();
         counts.sort_unstable();
@@ -96,7 +96,7 @@ impl Growth {
     }
 
     /// Draws two charts: on the left the cost of a message, on the right the restarts.
-    pub fn svg(&self) -> String {
+    pub(crate) fn svg(&self) -> String {
         let items = |measure| match measure {
             Measure::Connections => "connections",
             Measure::Retained | Measure::Restart => "retained topics",

@@ -7,7 +7,7 @@ use super::frame::MalformedPacket;
 
 /// Why a run has no result.
 #[derive(Debug, thiserror::Error)]
-pub enum LoadError {
+pub(crate) enum LoadError {
     #[error("stopped early")]
     Stopped,
     /// What could not be done, and the error of the operating system.

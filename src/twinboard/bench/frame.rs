@@ -7,7 +7,7 @@ use super::packet::STAMP_BYTES;
 
 /// One packet in the bytes that were read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Frame<'a> {
+pub(crate) struct Frame<'a> {
     /// Packet type and flags.
     pub first_byte: u8,
     /// The bytes after the remaining length.
@@ -19,7 +19,7 @@ pub struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// The first packet in `bytes`: `None` while it is incomplete, an error if its remaining length
     /// is malformed. [MQTT 3.1.1, section 2.2.3]
-    pub fn split(bytes: &'a [u8]) -> Result<Option<Self>, MalformedPacket> {
+    pub(crate) fn split(bytes: &'a [u8]) -> Result<Option<Self>, MalformedPacket> {
         let mut length = 0;
         for at in 1..5 {
             let Some(byte) = bytes.get(at) else { return Ok(None) };
@@ -33,7 +33,7 @@ impl<'a> Frame<'a> {
         Err(MalformedPacket)
     }
 
-    pub fn kind(&self) -> PacketKind {
+    pub(crate) fn kind(&self) -> PacketKind {
         match self.first_byte >> 4 {
             2 => PacketKind::ConnAck,
             3 => PacketKind::Publish,
@@ -47,17 +47,20 @@ impl<'a> Frame<'a> {
     }
 
     /// The packet id of an acknowledgement.
-    pub fn id(&self) -> Result<u16, MalformedPacket> {
+    pub(crate) fn id(&self) -> Result<u16, MalformedPacket> {
         self.u16_at(0)
     }
 
     /// The reason code of an acknowledgement, or 0 if it has none. [MQTT 5, section 3.4.2.1]
-    pub fn reason(&self) -> u8 {
+    pub(crate) fn reason(&self) -> u8 {
         self.body.get(2).copied().unwrap_or(0)
     }
 
     /// Reads a PUBLISH that this load generator sent.
-    pub fn parse_publish(&self, protocol: Protocol) -> Result<ReceivedPublish, MalformedPacket> {
+    pub(crate) fn parse_publish(
+        &self,
+        protocol: Protocol,
+    ) -> Result<ReceivedPublish, MalformedPacket> {
         let qos = self.first_byte >> 1 & 3;
         let mut at = 2 + usize::from(self.u16_at(0)?);
         let mut id = 0;
@@ -77,7 +80,7 @@ impl<'a> Frame<'a> {
 
     /// How many unacknowledged messages of QoS 1 and 2 a CONNACK allows.
     /// [MQTT 5, section 3.2.2.3.3]
-    pub fn receive_maximum(&self) -> Result<u16, MalformedPacket> {
+    pub(crate) fn receive_maximum(&self) -> Result<u16, MalformedPacket> {
         let (bytes, length) = varint(self.body.get(2..).ok_or(MalformedPacket)?)?;
         let mut rest = self.body.get(2 + bytes..2 + bytes + length).ok_or(MalformedPacket)?;
         while let Some((property, value)) = rest.split_first() {
@@ -107,7 +110,7 @@ impl<'a> Frame<'a> {
 
 /// The packet types that a client receives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PacketKind {
+pub(crate) enum PacketKind {
     ConnAck,
     Publish,
     PubAck,
@@ -119,7 +122,7 @@ pub enum PacketKind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReceivedPublish {
+pub(crate) struct ReceivedPublish {
     pub qos: u8,
     /// The packet id; 0 at QoS 0.
     pub id: u16,
@@ -130,7 +133,7 @@ pub struct ReceivedPublish {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the broker sent bytes that are not an MQTT packet")]
-pub struct MalformedPacket;
+pub(crate) struct MalformedPacket;
 
 /// Where the string that begins at `at` ends.
 fn text_end(bytes: &[u8], at: usize) -> Result<usize, MalformedPacket> {

@@ -29,7 +29,7 @@ const FILTERS_PER_SUBSCRIBE: usize = 100;
 const FILL_WINDOW: u16 = 1000;
 
 /// Which brokers are measured, and how far they grow.
-pub struct GrowthBench {
+pub(crate) struct GrowthBench {
     pub options: Options,
     pub targets: Vec<Target>,
     /// Retained topics and subscriptions at the last step. Connections are in `options`.
@@ -47,7 +47,7 @@ fn steps(most: u64) -> Vec<u64> {
 
 impl GrowthBench {
     /// The number of points of all curves.
-    pub fn points(&self) -> u64 {
+    pub(crate) fn points(&self) -> u64 {
         let points = |measure: Measure| {
             let targets = self.targets.iter().filter(|target| measure.applies_to(target)).count();
             targets * steps(self.max_count(measure)).len()
@@ -63,7 +63,7 @@ impl GrowthBench {
     }
 
     /// Measures all curves, or those before the stop flag is set. Calls `on_point` for each point.
-    pub fn run(
+    pub(crate) fn run(
         &self,
         stop: &AtomicBool,
         mut on_point: impl FnMut(&Measure, &Target, &Point),

@@ -31,7 +31,7 @@ pub(crate) struct Ledger {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Counts {
+pub(crate) struct Counts {
     /// Expected messages, counted once per subscriber.
     pub due: u64,
     pub lost: u64,

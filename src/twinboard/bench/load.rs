@@ -12,14 +12,14 @@ use crate::bench::results::LoadResult;
 
 /// One kind of traffic to measure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Load {
+pub(crate) struct Load {
     pub name: &'static str,
     pub what: &'static str,
     pub kind: Kind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// Publishers send for a fixed time, as fast as the slowest subscriber receives.
     Stream(Shape),
     /// Each publisher sends this number of messages and does not wait for subscribers.
@@ -41,7 +41,7 @@ pub enum Kind {
 
 /// The unit of a load's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub enum Unit {
+pub(crate) enum Unit {
     #[serde(rename = "messages/s")]
     MessagesPerSecond,
     #[serde(rename = "connections/s")]
@@ -65,7 +65,7 @@ const fn load(name: &'static str, what: &'static str, kind: Kind) -> Load {
 }
 
 /// All loads, in the order in which they run.
-pub const LOADS: &[Load] = &[
+pub(crate) const LOADS: &[Load] = &[
     load("qos0-1-1", "QoS 0, 1 publisher to 1 subscriber", Kind::Stream(shape(1, 1, 0))),
     load("qos0-4-1", "QoS 0, 4 publishers to 1 subscriber", Kind::Stream(shape(4, 1, 0))),
     load("qos0-1-20", "QoS 0, 1 publisher to 20 subscribers", Kind::Stream(shape(1, 20, 0))),
@@ -110,11 +110,11 @@ pub const LOADS: &[Load] = &[
 ];
 
 impl Load {
-    pub fn named(name: &str) -> Option<Self> {
+    pub(crate) fn named(name: &str) -> Option<Self> {
         LOADS.iter().find(|load| load.name == name).copied()
     }
 
-    pub fn unit(&self) -> Unit {
+    pub(crate) fn unit(&self) -> Unit {
         match self.kind {
             Kind::Stream(_)
             | Kind::Burst(..)
@@ -131,7 +131,7 @@ impl Load {
     ///
     /// # Errors
     /// When the broker or the operating system fails.
-    pub fn run(&self, context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
+    pub(crate) fn run(&self, context: &LoadContext<'_>) -> Result<LoadResult, LoadError> {
         let result = match self.kind {
             Kind::Stream(shape) | Kind::Bridge(shape) => stream::run(context, shape),
             Kind::Burst(shape, count) => stream::burst(context, shape, count),
@@ -147,7 +147,7 @@ impl Load {
 
     /// Losses and duplicates that MQTT does not allow: a loss at QoS 1, a loss or a duplicate at
     /// QoS 2. [MQTT-4.3.2-1] [MQTT-4.3.3-1]
-    pub fn breach(&self, result: &LoadResult) -> Option<String> {
+    pub(crate) fn breach(&self, result: &LoadResult) -> Option<String> {
         let qos = match self.kind {
             Kind::Stream(shape)
             | Kind::Bridge(shape)

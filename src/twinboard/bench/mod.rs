@@ -3,71 +3,27 @@
 //!
 //! A *target* is a broker with its settings, and a *load* is one kind of traffic. The report has a
 //! *cell* for each load and target, with the results of all rounds.
-//!
-//! # How it measures
-//!
-//! ```text
-//! for each load: for each round: for each target:
-//!     start its process(es) fresh -> connect -> warm up -> measure -> drain -> count -> end them
-//! ```
-//!
-//! - Every broker is a separate process on loopback. This program runs its own broker, with a conf
-//!   file, and rumqttd; mosquitto and nats-server must be installed. All have their default
-//!   settings and write no log. Mosquitto also gets `set_tcp_nodelay true`, because its answers are
-//!   delayed without it, and `max_queued_messages 0`, because it drops messages at its default limit.
-//!   nats-server gets a higher limit of consumers.
-//! - The targets take turns within a round, so other activity on the machine affects all of them.
-//!   The result is the median of the rounds.
-//! - Losses, duplicates and messages out of order are counted exactly, for each publisher and
-//!   subscriber, over the whole run, warm-up and drain included. Throughput counts the messages that
-//!   arrived during the measurement.
-//! - In most loads publishers wait for the broker: at QoS 1 and 2 the number of unacknowledged
-//!   messages is limited, and at every QoS a publisher is at most `lag` messages ahead of the
-//!   slowest subscriber.
-//! - The loads named `burst-...` have no such limit for slow subscribers: each publisher sends a
-//!   number of messages as fast as the broker accepts them.
-//! - In the loads with thousands of clients, publishers take turns: at a fixed rate, or as fast as
-//!   the slowest subscriber receives.
-//! - A table shows the share of messages that a broker lost. Only losses of this program's own
-//!   broker make the exit status 1.
-//! - For `durable`, clients have persistent sessions, so every message of QoS 1 and 2 is written to
-//!   disk before it is acknowledged. For all other targets they have clean sessions.
-//! - At an address, topics and client ids have a random part, and the retained messages of a load are
-//!   removed after it.
-//! - Processor time and memory come from the kernel. With a bridge, both brokers are added.
-//!
-//! `bench growth` fills one broker step by step instead, and measures at each step.
-//!
-//! # Limits
-//!
-//! - Load and brokers share the machine. With few processors the load uses time that a broker could
-//!   have used. The results compare brokers on this machine; they are not the brokers' limits.
-//! - Networks are not measured: loopback has no delay and loses nothing.
-//! - Processor time has a resolution of usually 10 ms, so it is inexact for runs below one second.
-//! - Memory is that of the process; the kernel's socket buffers are not included.
-//! - A durable broker is as fast as its disk. Compare its results with the `fsync` times, which are
-//!   measured in every round.
-//! - For an address, processor time and memory are unknown, and so are its other clients.
+//! `assets/manual/speed.md` has the method and its limits.
 
 mod chart;
 mod cleanup;
 mod context;
-pub mod curve;
+pub(crate) mod curve;
 mod error;
 mod frame;
 mod fsync;
-pub mod growth;
+pub(crate) mod growth;
 mod ledger;
-pub mod load;
+pub(crate) mod load;
 mod loads;
 mod net;
-pub mod options;
+pub(crate) mod options;
 mod packet;
 mod process;
-pub mod process_usage;
-pub mod results;
-pub mod table;
-pub mod target;
+pub(crate) mod process_usage;
+pub(crate) mod results;
+pub(crate) mod table;
+pub(crate) mod target;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -82,14 +38,14 @@ use target::Target;
 const FAILED: &str = "failed";
 
 /// Which targets are measured under which loads.
-pub struct Bench {
+pub(crate) struct Bench {
     pub options: Options,
     pub loads: Vec<Load>,
     pub targets: Vec<Target>,
 }
 
 /// What [`Bench::run`] tells its caller while it works.
-pub enum Progress<'a> {
+pub(crate) enum Progress<'a> {
     /// A run starts: the load, the round (from 1) and the target.
     Started(&'a Load, u32, &'a Target),
     /// A run ended, with its value or with the reason why it has no valid one.
@@ -98,13 +54,17 @@ pub enum Progress<'a> {
 
 impl Bench {
     /// The number of runs, including those that will be skipped.
-    pub fn runs(&self) -> u64 {
+    pub(crate) fn runs(&self) -> u64 {
         let rounds = u64::from(self.options.rounds);
         self.loads.len() as u64 * self.targets.len() as u64 * rounds
     }
 
     /// Runs all loads, or those before the stop flag is set. `on_progress` is called for each run.
-    pub fn run(&self, stop: &AtomicBool, mut on_progress: impl FnMut(Progress<'_>)) -> Report {
+    pub(crate) fn run(
+        &self,
+        stop: &AtomicBool,
+        mut on_progress: impl FnMut(Progress<'_>),
+    ) -> Report {
         let is_stopped = || stop.load(Ordering::Relaxed);
         let mut report = self.empty_report();
         let mut fsyncs = Vec::new();

@@ -23,13 +23,13 @@ const EVENTS: usize = 1024;
 pub(crate) type ConnectionId = usize;
 
 #[derive(Debug)]
-pub enum Received<'a> {
+pub(crate) enum Received<'a> {
     Packet(Frame<'a>),
     /// The broker has closed the connection. Its number is free again.
     Closed,
 }
 
-pub struct Net {
+pub(crate) struct Net {
     poll: Poll,
     events: Events,
     connections: Vec<Option<Connection>>,
@@ -51,7 +51,7 @@ struct Connection {
 }
 
 impl Net {
-    pub fn new() -> Result<Self, LoadError> {
+    pub(crate) fn new() -> Result<Self, LoadError> {
         let poll = Poll::new().map_err(|error| LoadError::Io("cannot wait for sockets", error))?;
         let buffer = vec![0; READ_BYTES].into_boxed_slice();
         let events = Events::with_capacity(EVENTS);
@@ -60,7 +60,7 @@ impl Net {
 
     /// Starts to connect to one of the broker's nodes; they take turns. Bytes that are written
     /// before are sent later.
-    pub fn dial(&mut self, nodes: &[SocketAddr]) -> Result<ConnectionId, LoadError> {
+    pub(crate) fn dial(&mut self, nodes: &[SocketAddr]) -> Result<ConnectionId, LoadError> {
         let to_error = |error| LoadError::Io("cannot connect to the broker", error);
         let id = self.free.pop().unwrap_or_else(|| {
             self.connections.push(None);
@@ -81,14 +81,14 @@ impl Net {
         Ok(id)
     }
 
-    pub fn close(&mut self, id: ConnectionId) {
+    pub(crate) fn close(&mut self, id: ConnectionId) {
         if self.connections[id].take().is_some() {
             self.free.push(id);
         }
     }
 
     /// Whether the socket accepts no more bytes for now.
-    pub fn blocked(&self, id: ConnectionId) -> bool {
+    pub(crate) fn blocked(&self, id: ConnectionId) -> bool {
         self.connections[id].as_ref().is_none_or(|connection| connection.blocked)
     }
 
@@ -96,18 +96,18 @@ impl Net {
     ///
     /// # Panics
     /// When the connection is closed.
-    pub fn out(&mut self, id: ConnectionId) -> &mut Vec<u8> {
+    pub(crate) fn out(&mut self, id: ConnectionId) -> &mut Vec<u8> {
         &mut self.connections[id].as_mut().expect("a connection that is open").out
     }
 
     /// Sends the buffered bytes. [`Self::poll_packets`] sends what the socket does not accept yet.
-    pub fn flush(&mut self, id: ConnectionId) -> Result<(), LoadError> {
+    pub(crate) fn flush(&mut self, id: ConnectionId) -> Result<(), LoadError> {
         self.connections[id].as_mut().map_or(Ok(()), Connection::flush)
     }
 
     /// Waits for packets, at most for `wait`. Calls `on_event` for each one and sends the bytes
     /// that it writes to the buffer. Returns the number of packets.
-    pub fn poll_packets(
+    pub(crate) fn poll_packets(
         &mut self,
         wait: Duration,
         mut on_event: impl FnMut(ConnectionId, Received<'_>, &mut Vec<u8>) -> Result<(), LoadError>,

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 /// Options for all measurements.
 #[derive(Debug, Clone, Args, Serialize)]
-pub struct Options {
+pub(crate) struct Options {
     /// Duration of each run
     #[arg(long, default_value_t = 2.0, value_parser = seconds)]
     pub seconds: f64,
@@ -40,7 +40,7 @@ pub struct Options {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ValueEnum)]
-pub enum Protocol {
+pub(crate) enum Protocol {
     #[serde(rename = "3.1.1")]
     #[value(name = "3.1.1")]
     V311,
@@ -51,7 +51,7 @@ pub enum Protocol {
 
 impl Options {
     /// Lowers `connections` to what the limit of open files allows. Returns a message if it did.
-    pub fn limit_connections(&mut self) -> Option<String> {
+    pub(crate) fn limit_connections(&mut self) -> Option<String> {
         let files =
             usize::try_from(crate::bench::process_usage::open_files()?).unwrap_or(usize::MAX);
         // The load and its broker each need some files beside their connections.
@@ -67,12 +67,12 @@ impl Options {
         ))
     }
 
-    pub fn duration(&self) -> Duration {
+    pub(crate) fn duration(&self) -> Duration {
         Duration::from_secs_f64(self.seconds)
     }
 
     /// How long a load runs before the measurement.
-    pub fn warm_up(&self) -> Duration {
+    pub(crate) fn warm_up(&self) -> Duration {
         self.duration().mul_f64(0.2).min(Duration::from_millis(500))
     }
 }

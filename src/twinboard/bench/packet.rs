@@ -103,7 +103,7 @@ pub(crate) struct Template {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct PublishOptions<'a> {
+pub(crate) struct PublishOptions<'a> {
     pub protocol: Protocol,
     pub topic: &'a str,
     pub qos: u8,

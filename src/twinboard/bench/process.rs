@@ -21,7 +21,7 @@ const START_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a test client waits for its CONNACK before it tries a new connection.
 const CONNACK_TIMEOUT: Duration = Duration::from_mins(1);
 
-pub struct Process {
+pub(crate) struct Process {
     broker: BrokerProcess,
     /// How often its log has said that a bridge is connected.
     bridges_up: Arc<AtomicUsize>,
@@ -29,7 +29,7 @@ pub struct Process {
 }
 
 /// How a broker is started, and where it will listen.
-pub struct ProcessSpec<'a> {
+pub(crate) struct ProcessSpec<'a> {
     pub program: PathBuf,
     pub arguments: Vec<String>,
     pub address: SocketAddr,
@@ -41,7 +41,7 @@ pub struct ProcessSpec<'a> {
 
 impl Process {
     /// Starts the broker without waiting for it.
-    pub fn launch(spec: &ProcessSpec<'_>) -> Result<Self, LoadError> {
+    pub(crate) fn launch(spec: &ProcessSpec<'_>) -> Result<Self, LoadError> {
         let mut command = Command::new(&spec.program);
         // Writing a log entry per connection would count as the broker's processor time.
         command.args(&spec.arguments).current_dir(spec.folder).env("RUST_LOG", "off");
@@ -59,7 +59,7 @@ impl Process {
     }
 
     /// Starts the broker and waits until it answers a CONNECT.
-    pub fn start(spec: &ProcessSpec<'_>, stop: &AtomicBool) -> Result<Self, LoadError> {
+    pub(crate) fn start(spec: &ProcessSpec<'_>, stop: &AtomicBool) -> Result<Self, LoadError> {
         let mut process = Self::launch(spec)?;
         let started = Instant::now();
         while !answers_connect(spec.address, spec.protocol).unwrap_or(false) {
@@ -82,7 +82,7 @@ impl Process {
         Ok(process)
     }
 
-    pub fn id(&self) -> u32 {
+    pub(crate) fn id(&self) -> u32 {
         self.broker.child.id()
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// User and system time of a process so far. The resolution is usually 10 ms.
 #[cfg(target_os = "linux")]
-pub fn cpu(id: u32) -> Option<Duration> {
+pub(crate) fn cpu(id: u32) -> Option<Duration> {
     let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
     let ticks = ticks(&stat)?;
     let per_second = rustix::param::clock_ticks_per_second();
@@ -20,18 +20,18 @@ pub fn cpu(_id: u32) -> Option<Duration> {
 }
 
 /// The physical memory of a process in bytes.
-pub fn memory(id: u32) -> Option<u64> {
+pub(crate) fn memory(id: u32) -> Option<u64> {
     read_status_bytes(id, "VmRSS:")
 }
 
 /// The highest physical memory of a process so far, in bytes.
-pub fn peak_memory(id: u32) -> Option<u64> {
+pub(crate) fn peak_memory(id: u32) -> Option<u64> {
     read_status_bytes(id, "VmHWM:")
 }
 
 /// Raises this process's limit of open files as far as the system allows; child processes inherit
 /// it. Returns the limit, or `None` if there is none.
-pub fn open_files() -> Option<u64> {
+pub(crate) fn open_files() -> Option<u64> {
     rlimit::increase_nofile_limit(u64::MAX).ok().filter(|limit| *limit < u64::MAX)
 }
 

@@ -12,7 +12,7 @@ use super::options::Options;
 use crate::bench::context::LoadContext;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
-pub struct LoadResult {
+pub(crate) struct LoadResult {
     /// The load's main value, in the unit of the load.
     pub value: f64,
     /// Messages that arrived during the measurement, counted once per subscriber; for
@@ -42,7 +42,12 @@ pub struct LoadResult {
 
 impl LoadResult {
     /// `took` is the duration of the measurement, `cpu` the brokers' processor time in it.
-    pub fn of(delivered: u64, took: Duration, counts: Counts, cpu: Option<Duration>) -> Self {
+    pub(crate) fn of(
+        delivered: u64,
+        took: Duration,
+        counts: Counts,
+        cpu: Option<Duration>,
+    ) -> Self {
         let seconds = took.as_secs_f64();
         let per_message = |cpu: Duration| cpu.as_secs_f64() * 1e6 / to_f64(delivered);
         Self {
@@ -63,22 +68,22 @@ impl LoadResult {
 }
 
 /// Measures elapsed time and the brokers' processor time.
-pub struct Measurement {
+pub(crate) struct Measurement {
     pub begun: Instant,
     cpu: Option<Duration>,
 }
 
 impl Measurement {
-    pub fn begin(context: &LoadContext<'_>) -> Self {
+    pub(crate) fn begin(context: &LoadContext<'_>) -> Self {
         Self { cpu: context.cpu(), begun: Instant::now() }
     }
 
-    pub fn elapsed(&self) -> Duration {
+    pub(crate) fn elapsed(&self) -> Duration {
         self.begun.elapsed()
     }
 
     /// The time since the start, and the processor time that the brokers used in it.
-    pub fn end(&self, context: &LoadContext<'_>) -> (Duration, Option<Duration>) {
+    pub(crate) fn end(&self, context: &LoadContext<'_>) -> (Duration, Option<Duration>) {
         let took = self.elapsed();
         let cpu = self.cpu.zip(context.cpu()).map(|(before, after)| after.saturating_sub(before));
         (took, cpu)
@@ -87,7 +92,7 @@ impl Measurement {
 
 /// Latencies of single messages, in microseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Latency {
+pub(crate) struct Latency {
     pub samples: u64,
     pub p50_us: f64,
     pub p90_us: f64,
@@ -98,7 +103,7 @@ pub struct Latency {
 
 impl Latency {
     /// Sorts these samples (in nanoseconds) and summarises them. `None` if there are none.
-    pub fn of(samples_ns: &mut [u64]) -> Option<Self> {
+    pub(crate) fn of(samples_ns: &mut [u64]) -> Option<Self> {
         samples_ns.sort_unstable();
         let us = |share| percentile(samples_ns, share).map(|nanoseconds| to_f64(nanoseconds) / 1e3);
         Some(Self {
@@ -113,25 +118,25 @@ impl Latency {
 }
 
 /// The smallest sample that is not exceeded by at least this share of all samples (nearest rank).
-pub fn percentile(sorted: &[u64], share: f64) -> Option<u64> {
+pub(crate) fn percentile(sorted: &[u64], share: f64) -> Option<u64> {
     let rank = (share * to_f64(sorted.len() as u64)).ceil().max(1.0);
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "whole, above 0")]
     let rank = rank as usize;
     sorted.get(rank - 1).copied()
 }
 
-pub fn nanoseconds(time: Duration) -> u64 {
+pub(crate) fn nanoseconds(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// A count as a floating-point number. Inexact above 2^53.
 #[expect(clippy::cast_precision_loss, reason = "a figure to look at")]
-pub fn to_f64(count: u64) -> f64 {
+pub(crate) fn to_f64(count: u64) -> f64 {
     count as f64
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Spread {
+pub(crate) struct Spread {
     pub median: f64,
     pub min: f64,
     pub max: f64,
@@ -140,7 +145,7 @@ pub struct Spread {
 impl Spread {
     /// `None` if there are no values. For an even number of values, the median is the mean of the
     /// middle two.
-    pub fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
+    pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut values: Vec<_> = values.into_iter().collect();
         values.sort_unstable_by(f64::total_cmp);
         let min = *values.first()?;
@@ -156,7 +161,7 @@ impl Spread {
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct Report {
+pub(crate) struct Report {
     pub options: Options,
     pub machine: Machine,
     /// Whether the bench was stopped before everything was measured.
@@ -168,7 +173,7 @@ pub struct Report {
 }
 
 #[derive(Debug, Clone, Serialize)]
-pub struct Machine {
+pub(crate) struct Machine {
     pub system: &'static str,
     pub processors: usize,
     /// Small writes with fsync in the durable broker's folder: the median.
@@ -178,7 +183,7 @@ pub struct Machine {
 
 /// The results of one target under one load.
 #[derive(Debug, Clone, Serialize)]
-pub struct Cell {
+pub(crate) struct Cell {
     pub load: &'static str,
     pub what: &'static str,
     pub target: String,
@@ -193,7 +198,7 @@ pub struct Cell {
 
 impl Cell {
     /// A cell that has no results yet.
-    pub fn new(load: &Load, target: String) -> Self {
+    pub(crate) fn new(load: &Load, target: String) -> Self {
         let Load { name, what, .. } = *load;
         Self {
             load: name,
@@ -206,17 +211,17 @@ impl Cell {
         }
     }
 
-    pub fn push(&mut self, result: LoadResult) {
+    pub(crate) fn push(&mut self, result: LoadResult) {
         self.rounds.push(result);
         self.value = Spread::of(self.rounds.iter().map(|result| result.value));
     }
 
     /// The median over the rounds that have this value.
-    pub fn median(&self, of: impl Fn(&LoadResult) -> Option<f64>) -> Option<f64> {
+    pub(crate) fn median(&self, of: impl Fn(&LoadResult) -> Option<f64>) -> Option<f64> {
         Spread::of(self.rounds.iter().filter_map(of)).map(|spread| spread.median)
     }
 
-    pub fn sum(&self, of: impl Fn(&LoadResult) -> u64) -> u64 {
+    pub(crate) fn sum(&self, of: impl Fn(&LoadResult) -> u64) -> u64 {
         self.rounds.iter().map(of).sum()
     }
 }

@@ -9,18 +9,18 @@ use super::load::Unit;
 use super::results::{Cell, Latency, Report, Spread, to_f64};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Style {
+pub(crate) enum Style {
     Text,
     Markdown,
 }
 
 /// A table of texts, whose first row is the header.
-pub struct Table {
+pub(crate) struct Table {
     pub rows: Vec<Vec<String>>,
 }
 
 /// Draws all tables of the report, and notes below them.
-pub fn draw(report: &Report, style: Style) -> String {
+pub(crate) fn draw(report: &Report, style: Style) -> String {
     let mut text = String::new();
     let mut targets: Vec<&str> = Vec::new();
     for cell in &report.cells {
@@ -183,13 +183,13 @@ fn format_value(unit: Unit, value: f64) -> String {
 }
 
 /// Formats 1234567.8 as 1,234,568.
-pub fn thousands(value: f64) -> String {
+pub(crate) fn thousands(value: f64) -> String {
     format!("{:.0}", HumanFloatCount(value))
 }
 
 impl Table {
     /// Draws the table, without the columns that are empty below the header.
-    pub fn draw(&self, style: Style) -> String {
+    pub(crate) fn draw(&self, style: Style) -> String {
         let Some(header) = self.rows.first() else { return String::new() };
         let cell = |row: &'_ Vec<String>, at: usize| row.get(at).cloned().unwrap_or_default();
         let columns: Vec<usize> = (0..header.len())

@@ -28,7 +28,7 @@ const NODES: [&str; 3] = ["node1", "node2", "node3"];
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Target {
+pub(crate) enum Target {
     /// This program's broker, in memory.
     Native,
     /// This program's broker. It writes every message to disk before it acknowledges it.
@@ -55,7 +55,7 @@ pub enum Target {
 
 /// A started target: one broker, two with a bridge from the first to the second, or the nodes of a
 /// cluster, over which the clients are distributed.
-pub struct RunningTarget {
+pub(crate) struct RunningTarget {
     pub publish_to: Vec<SocketAddr>,
     pub subscribe_at: Vec<SocketAddr>,
     /// The brokers' processes. Empty when the target is an address.
@@ -68,13 +68,17 @@ pub struct RunningTarget {
     /// How many of the numbered topics may have got a retained message.
     pub retained_topics: Cell<u64>,
     /// Last, so that it is removed after the processes have ended.
-    pub folder: Option<TempDir>,
+    _folder: Option<TempDir>,
 }
 
 impl RunningTarget {
     /// Publishers and subscribers connect to the same nodes, and their sessions end with the
     /// connections.
-    pub fn new(nodes: Vec<SocketAddr>, processes: Vec<Process>, folder: Option<TempDir>) -> Self {
+    pub(crate) fn new(
+        nodes: Vec<SocketAddr>,
+        processes: Vec<Process>,
+        folder: Option<TempDir>,
+    ) -> Self {
         Self {
             publish_to: nodes.clone(),
             subscribe_at: nodes,
@@ -83,7 +87,7 @@ impl RunningTarget {
             topic_prefix: "load/".to_owned(),
             client_prefix: String::new(),
             retained_topics: Cell::new(0),
-            folder,
+            _folder: folder,
         }
     }
 
@@ -99,7 +103,7 @@ impl RunningTarget {
     }
 
     /// The sum of a value over all processes; none if one is not known, or there are no processes.
-    pub fn sum<T: std::iter::Sum>(&self, of: fn(u32) -> Option<T>) -> Option<T> {
+    pub(crate) fn sum<T: std::iter::Sum>(&self, of: fn(u32) -> Option<T>) -> Option<T> {
         if self.processes.is_empty() {
             return None;
         }
@@ -109,7 +113,7 @@ impl RunningTarget {
 
 impl Target {
     /// Why this target cannot be measured on this machine, if so.
-    pub fn missing(&self) -> Option<&'static str> {
+    pub(crate) fn missing(&self) -> Option<&'static str> {
         let program = match self {
             Self::Mosquitto => mosquitto(),
             Self::Nats => NATS.into(),
@@ -121,12 +125,12 @@ impl Target {
     }
 
     /// Whether the target is this program's broker. Its losses are errors.
-    pub fn is_ours(&self) -> bool {
+    pub(crate) fn is_ours(&self) -> bool {
         !matches!(self, Self::Rumqttd | Self::Mosquitto | Self::Nats | Self::Address(_))
     }
 
     /// Why this target cannot run such a load, if so.
-    pub fn unsupported(&self, load: Kind) -> Option<&'static str> {
+    pub(crate) fn unsupported(&self, load: Kind) -> Option<&'static str> {
         match (self, load) {
             (Self::Rumqttd | Self::Nats, Kind::Bridge(_)) => Some("no bridge"),
             // rumqttd sends no more retained messages for a subscription than may be in flight.
@@ -327,7 +331,7 @@ impl Target {
 }
 
 /// The files and the bridge of one process of a target.
-pub struct ProcessConfig<'a> {
+pub(crate) struct ProcessConfig<'a> {
     pub folder: &'a Path,
     pub name: &'a str,
     pub bridge_to: Option<SocketAddr>,
@@ -341,7 +345,7 @@ pub struct ProcessConfig<'a> {
 }
 
 impl<'a> ProcessConfig<'a> {
-    pub fn new(folder: &'a Path, name: &'a str) -> Self {
+    pub(crate) fn new(folder: &'a Path, name: &'a str) -> Self {
         Self { folder, name, bridge_to: None, standby: None, standby_of: None, cluster: None }
     }
 }

@@ -51,7 +51,6 @@ use twinboard_messaging::text::visible;
 
 use self::overwriting::CommandFiles;
 use self::process::output::{self, errln};
-use crate::compat::log_filter;
 use crate::gui;
 
 /// A desktop lab for systems with several MQTT brokers.
@@ -253,7 +252,7 @@ fn without_windows(cli: &Cli) -> Option<String> {
 fn start_log() {
     let chosen = std::env::var(EnvFilter::DEFAULT_ENV).ok();
     let filter = chosen
-        .and_then(|text| EnvFilter::builder().parse(log_filter::for_all_crates(&text)).ok())
+        .and_then(|text| EnvFilter::builder().parse(text).ok())
         .unwrap_or_else(|| EnvFilter::new(DEFAULT_LOG_FILTER));
     let log = tracing_subscriber::fmt()
         .fmt_fields(output::log_fields())

@@ -39,13 +39,11 @@ use egui::IconData;
 #[cfg(not(target_arch = "wasm32"))]
 pub(crate) use self::app::desktop::open;
 #[cfg(not(target_arch = "wasm32"))]
-pub use self::app::desktop::{Options, Waker};
+pub(crate) use self::app::desktop::{Options, Waker};
 #[cfg(not(target_arch = "wasm32"))]
-pub use self::app::screen;
+pub(crate) use self::app::screen::{DisplayError, display_available};
 #[cfg(not(target_arch = "wasm32"))]
-pub use self::app::screen::{DisplayError, display_available};
-#[cfg(not(target_arch = "wasm32"))]
-pub use self::app::start::show_error;
+pub(crate) use self::app::start::show_error;
 #[cfg(feature = "live")]
 pub(crate) use self::app::start::{ask, correct};
 #[cfg(all(test, feature = "live"))]
@@ -53,19 +51,19 @@ pub(crate) use self::app::test_app::TestApp;
 pub use self::app::web_page::{Browser, Files, Page};
 #[cfg(feature = "live")]
 pub(crate) use self::dialogs::chooser::PlanPart;
-pub use self::dialogs::chooser::{Choice, Mode, Scenarios};
+pub(crate) use self::dialogs::chooser::{Choice, Mode, Scenarios};
 #[cfg(feature = "live")]
 pub(crate) use editor::correction::{AfterCorrection, Correction};
 #[cfg(feature = "live")]
 pub(crate) use editor::keeper::{DataKeeper, FoundDraft, NewData, NotStarted};
-pub use editor::{Disk, Source};
+pub(crate) use editor::{Disk, Source};
 
 /// For `--help`, and for the Lab's help.
 pub(crate) const WHERE_THE_MANUAL_IS: &str =
     "The manual begins at assets/manual/README.md, in a clone and in the folder of a package.";
 
 /// The environment variable with the first theme: Dark, Light or System.
-pub const THEME: &str = "TWINBOARD_THEME";
+pub(crate) const THEME: &str = "TWINBOARD_THEME";
 
 /// The icon of the windows. It is empty in a browser, where all windows are part of one page.
 #[cfg(target_arch = "wasm32")]

@@ -38,7 +38,7 @@ const MAX_ELAPSED: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// When standard output is not a terminal, or cannot be written.
-pub fn run(timeline: Timeline) -> io::Result<()> {
+pub(crate) fn run(timeline: Timeline) -> io::Result<()> {
     let mut terminal = ratatui::try_init()?;
     let mut app = App::new(timeline);
     let result = event_loop(&mut terminal, &mut app);

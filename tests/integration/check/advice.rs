@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use twinboard::random::Random;
+use twinboard_messaging::random::Random;
 
 use crate::check::following_advice::reader::{self, Files, option};
 use crate::common::answer::{OPEN, answer, answer_in, assert_says, compose, folder};
@@ -167,7 +167,8 @@ fn the_advice_of_each_check_removes_its_finding_and_makes_nothing_worse() {
         "{name = 'far', kind = 'tally', topic = '$share/g/count'}",
     ];
     let examples = EXAMPLES.map(|(id, of_bridge, second)| (id, of_bridge, second, "", ""));
-    let mut left: BTreeSet<_> = twinboard::lint::CHECKS.iter().map(|check| check.id).collect();
+    let mut left: BTreeSet<_> =
+        twinboard_configuration::lint::CHECKS.iter().map(|check| check.id).collect();
     for (id, of_bridge, second, text, replacement) in examples.into_iter().chain(CHOICES) {
         let has_programs = ["split-group", "idle-rule", "qos-cap"].contains(&id);
         let old = files(of_bridge, second, if has_programs { PROGRAMS } else { [""; 2] });

@@ -92,7 +92,8 @@ fn variables_are_filled_into_a_config_but_no_secret_is() {
     let folder =
         folder(&[("compose.yaml", compose), (".env", "PORT=1884\nOPEN=true\nSECRET=hidden\n")]);
     assert_says(&answer_in(folder.path(), &["check"]).0, &["port 1884 accepts"], &["error["]);
-    let copies = twinboard::conf::Folder::read(folder.path()).expect("a project");
+    let copies =
+        twinboard_configuration::files::folder::Folder::read(folder.path()).expect("a project");
     assert!(copies.files.values().all(|text| !text.contains("hidden")));
 }
 

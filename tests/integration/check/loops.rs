@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use crate::sample;
 use proptest::prelude::*;
-use twinboard::conf::mosquitto::Config;
-use twinboard::lint::{Node, Severity, System, check};
-use twinboard::mqtt::{Message, QoS, Topic};
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{ClientNumber, Sim};
+use twinboard_configuration::conf::mosquitto::Config;
+use twinboard_configuration::lint::{Node, Severity, System, check};
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{ClientNumber, Sim};
+use twinboard_messaging::mqtt::{Message, QoS, Topic};
 
 /// A message that causes more packets than this loops. A message without a loop passes a few rules
 /// only. The limit is below 200, because a topic that grows on each way ends at 200 levels.

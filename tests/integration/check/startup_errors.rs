@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use twinboard::conf::mosquitto::Config;
-use twinboard::lint::{self, Severity};
+use twinboard_configuration::conf::mosquitto::Config;
+use twinboard_configuration::lint::{self, Severity};
 
 use crate::common::process::free_port;
 

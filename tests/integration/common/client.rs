@@ -8,8 +8,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use twinboard::mqtt::packet::{ConnAck, Connect, ProtocolLevel, Publish, Subscribe, Will};
-use twinboard::mqtt::{
+use twinboard_messaging::mqtt::packet::{
+    ConnAck, Connect, ProtocolLevel, Publish, Subscribe, Will,
+};
+use twinboard_messaging::mqtt::{
     ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Reason, Topic, codec,
 };
 

@@ -8,9 +8,9 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use twinboard::mqtt::QoS;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::random;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::random;
 
 use super::client::{Client, ClientEvent};
 
@@ -195,7 +195,7 @@ impl Random {
 /// them; both are printed, so that a failed test can be repeated.
 pub fn rounds_and_random(rounds: u64) -> (u64, Random) {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let seed = number("TWINBOARD_SEED").unwrap_or_else(twinboard::world::live::seed);
+    let seed = number("TWINBOARD_SEED").unwrap_or_else(twinboard_execution::world::live::seed);
     let rounds = number("TWINBOARD_CRASH_ROUNDS").unwrap_or(rounds);
     println!("TWINBOARD_SEED={seed} TWINBOARD_CRASH_ROUNDS={rounds}");
     (rounds, Random(random::Random(seed)))

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use time::UtcOffset;
-use twinboard::system::System;
-use twinboard::world::RunningWorld;
-use twinboard::world::live::data::Data;
-use twinboard::world::live::{self, Options, PortChoice};
+use twinboard_configuration::system::System;
+use twinboard_execution::world::RunningWorld;
+use twinboard_execution::world::live::data::Data;
+use twinboard_execution::world::live::{self, Options, PortChoice};
 
 pub fn start(system: System, data: &Path) -> RunningWorld {
     start_with(system, data, || {})

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinboard::report::jsonl::Reader;
-use twinboard::verdict::judge;
-use twinboard::verdict::ledger::{Ledger, Message};
+use twinboard_execution::report::jsonl::Reader;
+use twinboard_execution::verdict::judge;
+use twinboard_execution::verdict::ledger::{Ledger, Message};
 
 pub struct Outcomes {
     /// The names of the kinds of breaches.

@@ -1,10 +1,10 @@
 //! What several tests do with simulated brokers.
 
-use twinboard::broker;
-use twinboard::program::{ConnectOptions, Program};
-use twinboard::trace::Event;
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{ClientNumber, NodeNumber, Sim};
+use twinboard_execution::trace::Event;
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{ClientNumber, NodeNumber, Sim};
+use twinboard_messaging::broker;
+use twinboard_messaging::program::{ConnectOptions, Program};
 
 /// Starts a program that connects to that broker.
 pub fn add_program(

@@ -6,13 +6,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::live;
-use twinboard::conf::Folder;
-use twinboard::program::{SensorName, SensorState};
-use twinboard::system::System;
-use twinboard::system::{BridgeName, Command, HostName, NodeName};
-use twinboard::world::condition::unmet_reason;
-use twinboard::world::snapshot::{BridgeState, BridgeView, BrokerView, HostView, ProgramView};
-use twinboard::world::{RunningWorld, Snapshot};
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::System;
+use twinboard_configuration::system::{BridgeName, Command, HostName, NodeName};
+use twinboard_execution::world::condition::unmet_reason;
+use twinboard_execution::world::snapshot::{
+    BridgeState, BridgeView, BrokerView, HostView, ProgramView,
+};
+use twinboard_execution::world::{RunningWorld, Snapshot};
+use twinboard_messaging::program::{SensorName, SensorState};
 
 /// The longest wait for something that must happen.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -85,7 +87,7 @@ impl World {
 
     /// Waits until the bridge is connected, all programs agree and nothing is queued.
     pub fn wait_until_agreed(&mut self) {
-        use twinboard::conf::scenario::Condition::{Agree, Connected, Quiet};
+        use twinboard_configuration::conf::scenario::Condition::{Agree, Connected, Quiet};
         self.wait_until_connected();
         let conditions = [Agree, Quiet, Connected(BRIDGE.to_owned())];
         self.wait_until("all agree", |snapshot| {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinboard::broker::{Address, BridgeSettings, Limits, Settings};
-use twinboard::conf::scenario::BreachKind;
-use twinboard::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
-use twinboard::report::VerdictReport;
-use twinboard::verdict::judge;
-use twinboard::world::sim::{NodeNumber, Sim};
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_execution::report::VerdictReport;
 use twinboard_execution::verdict::account::Account;
+use twinboard_execution::verdict::judge;
+use twinboard_execution::world::sim::{NodeNumber, Sim};
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits, Settings};
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 
 pub const ONE: NodeNumber = NodeNumber(0);
 pub const TWO: NodeNumber = NodeNumber(1);

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::sample;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{Direction, Properties, Property, QoS};
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{NodeNumber, PacketFault, Sim};
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{NodeNumber, PacketFault, Sim};
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, Properties, Property, QoS};
 
 use super::brokers::{ONE, TWO, TwoBrokers, bridge, expect_no_breach, message, numbers};
 

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::sample;
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{Direction, QoS};
-use twinboard::random;
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{ClientNumber, NodeNumber, PacketFault, Sim};
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{ClientNumber, NodeNumber, PacketFault, Sim};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, QoS};
+use twinboard_messaging::random;
 
 use super::brokers::{ONE, TWO, TwoBrokers, bridge, expect_no_breach, message, numbers};
 

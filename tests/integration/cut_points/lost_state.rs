@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use twinboard::broker::{BridgeSettings, Event};
-use twinboard::cable::CableCommand;
-use twinboard::conf::scenario::BreachKind;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{Direction, QoS};
-use twinboard::world::sim::Sim;
-use twinboard::world::sim::client::Client;
+use twinboard_configuration::conf::scenario::BreachKind;
+use twinboard_execution::world::sim::Sim;
+use twinboard_execution::world::sim::client::Client;
+use twinboard_messaging::broker::{BridgeSettings, Event};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::common::sim::events;
 

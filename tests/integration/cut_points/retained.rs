@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::sample;
-use twinboard::broker::Event;
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{Direction, QoS};
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{NodeNumber, PacketFault};
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{NodeNumber, PacketFault};
+use twinboard_messaging::broker::Event;
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::common::sim::events;
 

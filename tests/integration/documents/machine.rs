@@ -196,7 +196,7 @@ pub fn save(root: &Path, is_secure: bool) -> [Machine; 2] {
 pub fn save_with_config_folder(root: &Path, is_secure: bool, config_folder: &str) -> [Machine; 2] {
     let lab = root.join("lab");
     twinboard(&["new", lab.to_str().expect("a path"), "--like", "dual-board"]);
-    let mut folder = twinboard::conf::Folder::read(&lab).expect("a folder");
+    let mut folder = twinboard_configuration::files::folder::Folder::read(&lab).expect("a folder");
     folder.set_machine("board1", "127.0.0.2:2883").expect("a board");
     folder.set_machine("board2", "127.0.0.3:3883").expect("a board");
     config_folder.clone_into(&mut Arc::make_mut(&mut folder.home).security.folder);

@@ -13,13 +13,13 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use twinboard::broker::status::Role;
-use twinboard::conf::Folder;
-use twinboard::conf::scenario::Condition;
-use twinboard::system::{Action, Command, HostName, NodeName, System};
-use twinboard::world::Snapshot;
-use twinboard::world::condition::unmet_reason;
-use twinboard::world::snapshot::{BridgeState, RunState};
+use twinboard_configuration::conf::scenario::Condition;
+use twinboard_configuration::files::folder::Folder;
+use twinboard_configuration::system::{Action, Command, HostName, NodeName, System};
+use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::condition::unmet_reason;
+use twinboard_execution::world::snapshot::{BridgeState, RunState};
+use twinboard_messaging::broker::status::Role;
 
 use self::terminal::{TIMEOUT, Terminal, in_own_network, readme};
 use crate::common::live;

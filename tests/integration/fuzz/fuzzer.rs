@@ -4,15 +4,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use twinboard::broker::{Address, BridgeSettings, Limits, Settings};
-use twinboard::cable::CableCommand;
-use twinboard::mqtt::packet::ProtocolLevel;
-use twinboard::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
-use twinboard::report::VerdictReport;
-use twinboard::verdict::judge;
-use twinboard::world::sim::client::Client;
-use twinboard::world::sim::{ClientNumber, NodeNumber, RawClientNumber, Sim};
+use twinboard_execution::report::VerdictReport;
 use twinboard_execution::verdict::account::Account;
+use twinboard_execution::verdict::judge;
+use twinboard_execution::world::sim::client::Client;
+use twinboard_execution::world::sim::{ClientNumber, NodeNumber, RawClientNumber, Sim};
+use twinboard_messaging::broker::{Address, BridgeSettings, Limits, Settings};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 
 use super::packets;
 use super::random::Random;

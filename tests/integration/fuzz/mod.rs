@@ -28,7 +28,7 @@ fn env_number(name: &str) -> Option<u64> {
 }
 
 fn new_fuzzer() -> Fuzzer {
-    let seed = env_number("TWINBOARD_SEED").unwrap_or_else(twinboard::world::live::seed);
+    let seed = env_number("TWINBOARD_SEED").unwrap_or_else(twinboard_execution::world::live::seed);
     println!("TWINBOARD_SEED={seed}");
     Fuzzer::new(Random::new(seed))
 }

@@ -1,11 +1,11 @@
 //! Random packets, and damage to their bytes. Knows no broker.
 
 use bytes::BytesMut;
-use twinboard::mqtt::packet::{
+use twinboard_messaging::mqtt::packet::{
     Ack, ConnAck, Connect, FilterAck, Notice, ProtocolLevel, Publish, RetainHandling, Subscribe,
     SubscribeOptions, Unsubscribe, Will,
 };
-use twinboard::mqtt::{
+use twinboard_messaging::mqtt::{
     ClientId, Filter, Message, Packet, PacketId, Properties, Property, QoS, Reason, Topic, codec,
 };
 

@@ -1,6 +1,6 @@
 //! A random sequence that a seed repeats.
 
-use twinboard::random;
+use twinboard_messaging::random;
 
 pub struct Random(random::Random);
 

@@ -5,8 +5,8 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 
 use super::{alone, counts, wait_until_at_most};
-use twinboard::conf::ConfText;
-use twinboard::engine::{EngineError, Process, RunningBroker, mosquitto, nats, rumqttd};
+use twinboard_configuration::conf::ConfText;
+use twinboard_execution::engine::{EngineError, Process, RunningBroker, mosquitto, nats, rumqttd};
 
 const ROUNDS: usize = 20;
 

@@ -5,9 +5,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use super::{alone, counts};
-use twinboard::broker::{Address, BridgeSettings, Settings};
-use twinboard::cable::CableCommand;
-use twinboard::net::{
+use twinboard_messaging::broker::{Address, BridgeSettings, Settings};
+use twinboard_messaging::cable::CableCommand;
+use twinboard_messaging::net::{
     BrokerHandle, CableListener, Observer, SharedCable, StartOptions, Target, bind,
 };
 

@@ -2,7 +2,7 @@
 
 use super::{alone, counts, wait_until_at_most};
 use crate::common::world::{CARD1, DISPLAY, World, board, bridge, dual_board, program};
-use twinboard::system::{Command, HostName};
+use twinboard_configuration::system::{Command, HostName};
 
 const ROUNDS: usize = 20;
 

@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use twinboard::broker::password::PasswordHash;
+use twinboard_messaging::broker::password::PasswordHash;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

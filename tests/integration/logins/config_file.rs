@@ -1,8 +1,8 @@
 //! The logins that a config file sets up.
 
-use twinboard::broker::http::PROPERTY;
-use twinboard::mqtt::Properties;
-use twinboard::mqtt::packet::{Connect, ProtocolLevel};
+use twinboard_messaging::broker::http::PROPERTY;
+use twinboard_messaging::mqtt::Properties;
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
 
 use super::broker::Broker;
 use super::wire::{

@@ -3,9 +3,11 @@
 use std::io::{BufRead, BufReader, Write};
 
 use bytes::BytesMut;
-use twinboard::broker::http::PROPERTY;
-use twinboard::mqtt::packet::{Connect, ProtocolLevel, Publish};
-use twinboard::mqtt::{Message, Packet, PacketId, Properties, Property, QoS, Topic, codec};
+use twinboard_messaging::broker::http::PROPERTY;
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel, Publish};
+use twinboard_messaging::mqtt::{
+    Message, Packet, PacketId, Properties, Property, QoS, Topic, codec,
+};
 
 use super::broker::Broker;
 use super::config_file::listeners;

@@ -18,8 +18,8 @@ use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{self, Message};
-use twinboard::mqtt::packet::{Connect, ProtocolLevel};
-use twinboard::mqtt::{ClientId, Packet, codec};
+use twinboard_messaging::mqtt::packet::{Connect, ProtocolLevel};
+use twinboard_messaging::mqtt::{ClientId, Packet, codec};
 
 /// The codes in a CONNACK of MQTT 3.1.1.
 pub const ACCEPTED: Option<u8> = Some(0);

@@ -34,7 +34,6 @@ pub mod line_numbers;
 mod listener;
 pub mod log;
 pub(crate) mod named_files;
-#[doc(hidden)]
 pub mod options;
 mod order;
 mod origins;
@@ -61,7 +60,6 @@ pub use address::address;
 pub(crate) use address::is_host;
 pub use cluster::{Discovery, GOSSIP_PORT};
 pub(crate) use document::Edit;
-#[doc(hidden)]
 pub use document::{Document, Entry};
 pub use include::{Beside, Disk, OtherFiles};
 pub use line::Line;
@@ -75,7 +73,6 @@ use self::outside::Outside;
 use self::plugin::Plugin;
 pub(crate) use reader::{read_for, read_with};
 pub(crate) use service::BECAUSE;
-#[doc(hidden)]
 pub use service::HOST;
 pub(crate) use topic::{comment, with_qos};
 pub(crate) use transport::ADD_TLS;
@@ -218,7 +215,6 @@ impl Config {
     }
 
     /// Where the user's real broker runs; none for the broker of a scenario.
-    #[doc(hidden)]
     pub fn site(&self) -> Option<&Site> {
         self.deployment.site.as_deref()
     }
@@ -247,7 +243,6 @@ impl Config {
     }
 
     /// The names of the main file and the included files. A name may occur more than once.
-    #[doc(hidden)]
     pub fn files(&self) -> impl Iterator<Item = &str> {
         self.origins.files().chain([self.file.as_str()])
     }
@@ -418,7 +413,6 @@ pub(crate) fn rule(line: &Line<'_>) -> Option<BridgeRule> {
     Some(rule)
 }
 
-#[doc(hidden)]
 pub fn rule_line(rule: &BridgeRule) -> String {
     format!("topic {}", topic_value(rule))
 }

@@ -94,7 +94,6 @@ pub struct Solution {
 impl Solution {
     /// The line that reaches the goal, if the learner is to type one into the console. Such a
     /// solution has no file.
-    #[doc(hidden)]
     pub fn console_line(&self) -> Option<&str> {
         if self.file.is_empty() { Some(&self.new) } else { None }
     }
@@ -103,7 +102,6 @@ impl Solution {
 impl Task {
     /// A copy of this task that first waits for the clients to connect, and then runs `line` in the
     /// console.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_line(&self, line: &str) -> Self {
         let first = [StepAction::Wait(Duration::from_secs(1)), StepAction::Console(line.into())];
@@ -114,7 +112,6 @@ impl Task {
 
 /// What a task offers besides its answer.
 #[derive(Debug, Clone, Default)]
-#[doc(hidden)]
 pub struct Extras {
     pub hint: Option<String>,
     pub otherwise: Option<Otherwise>,
@@ -125,7 +122,6 @@ pub struct Extras {
 /// The "What if…?" of a question: one change with which its steps are run again.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[doc(hidden)]
 pub struct Otherwise {
     /// What is different, for the learner.
     pub say: String,
@@ -142,7 +138,6 @@ pub struct Otherwise {
 
 /// Replaces `old` with `new` in the text of a lesson, but only in the `[[step]]` tables within
 /// `lines`.
-#[doc(hidden)]
 pub fn replace_in_steps(text: &str, lines: &Range<usize>, old: &str, new: &str) -> String {
     let mut is_step = false;
     let changed = (1..).zip(text.split_inclusive('\n')).map(|(number, line)| {
@@ -203,7 +198,6 @@ impl Lesson {
     }
 
     /// Like [`Self::parse`], and also returns the [`Extras`] of each part.
-    #[doc(hidden)]
     pub fn parse_with_extras(
         file: &str,
         text: &str,

@@ -2,7 +2,6 @@
 //! and checks the file. Names are strings here, and `system` resolves them.
 
 mod breach;
-#[doc(hidden)]
 pub mod builder;
 mod condition_text;
 mod explore;
@@ -33,7 +32,6 @@ use super::engine::Engine;
 use super::error::ConfError;
 
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub use self::step::FORMS;
 pub use self::step::{ConsoleLine, STEP_ACTIONS, StepAction, StepTarget};
 
@@ -239,7 +237,6 @@ impl Condition {
 
     /// For a condition that asks for at least `number`, the condition that asks for one more. If
     /// the first holds and the second does not, the count is exact.
-    #[doc(hidden)]
     pub fn with_one_more(&self, number: u64) -> Option<Self> {
         let mut more = self.clone();
         let least = match &mut more {

@@ -185,14 +185,12 @@ impl fmt::Debug for ConsoleLine {
 
 impl StepAction {
     /// The command of a `console` step.
-    #[doc(hidden)]
     pub fn console_line(&self) -> Option<&str> {
         let Self::Console(ConsoleLine(line)) = self else { return None };
         Some(line)
     }
 
     /// The name of the part or the board on which it acts.
-    #[doc(hidden)]
     pub fn subject_mut(&mut self) -> Option<&mut String> {
         match self {
             Self::Stop(target)

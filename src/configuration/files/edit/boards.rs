@@ -65,7 +65,6 @@ impl Folder {
 
     /// Replaces the title of a built-in system and removes its description, if an edit has changed
     /// the number of its boards. `before` is the system before that edit.
-    #[doc(hidden)]
     pub fn retitle_after(&mut self, before: &Self) -> Result<(), String> {
         let title =
             |folder: &Self| Some(folder.document().ok()?.get("title")?.as_str()?.to_owned());
@@ -124,7 +123,6 @@ impl Folder {
 
     /// Changes the engine of a board, if this makes a difference in simulated time.
     #[cfg(feature = "live")]
-    #[doc(hidden)]
     pub fn set_simulated_engine(
         &mut self,
         board: &str,

@@ -130,7 +130,6 @@ impl Folder {
     }
 
     /// The rules of a bridge, in the order of its file.
-    #[doc(hidden)]
     pub fn rules_of(&self, bridge: &str) -> Result<Vec<BridgeRule>, String> {
         let file = self.find_bridge(bridge)?.file;
         let (config, _) = Config::read(&file, &self.files[&file], HOST);
@@ -139,7 +138,6 @@ impl Folder {
     }
 
     /// Gives a bridge clean sessions at both brokers, or persistent ones.
-    #[doc(hidden)]
     pub fn set_clean_session(&mut self, bridge: &str, is_clean: bool) -> Result<(), String> {
         let BridgeFile { file, mut document, start } = self.find_bridge(bridge)?;
         let mut has_line = false;

@@ -78,7 +78,6 @@ struct BridgeHop {
 
 impl Folder {
     /// The sensors of the other boards, each with whether this board shows it.
-    #[doc(hidden)]
     pub fn shown_sensors(&self, board: &str) -> Vec<(SensorId, bool)> {
         let document = self.document().unwrap_or_default();
         let all = published_sensors(&document);
@@ -109,13 +108,11 @@ impl Folder {
     }
 
     /// Lets each display follow a change of the sensors or the bridges.
-    #[doc(hidden)]
     pub fn refresh_displays(&mut self) -> Result<(), String> {
         self.displays().iter().try_for_each(|(board, sensors)| self.show_sensors(board, sensors))
     }
 
     /// Lets a board show these sensors, and no others.
-    #[doc(hidden)]
     pub fn show_sensors(&mut self, board: &str, wanted: &BTreeSet<SensorId>) -> Result<(), String> {
         let all = published_sensors(&self.document()?);
         let hops = self.bridge_hops();

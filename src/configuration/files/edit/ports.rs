@@ -11,7 +11,6 @@ use crate::files::folder::Folder;
 
 impl Folder {
     /// Gives the listener on the port `old` of a board's broker the port that the user has typed.
-    #[doc(hidden)]
     pub fn set_port(&mut self, board: &str, old: u16, typed: &str) -> Result<(), String> {
         let new = typed.trim().parse().ok().filter(|port| *port >= 1024);
         let new =

@@ -16,7 +16,6 @@ const MAX_NAME: usize = 30;
 
 impl Folder {
     /// Writes out the sensors of all presets, so that they can be edited like any others.
-    #[doc(hidden)]
     pub fn write_preset_sensors(&mut self) -> Result<(), String> {
         let programs: Vec<_> = self.boards().into_iter().flat_map(|board| board.programs).collect();
         self.edit_scenario(|document| {
@@ -31,7 +30,6 @@ impl Folder {
 
     /// Adds a sensor with the next number to a monitor, and to all that show its last one. It
     /// skips each number that `was_used`, or it would get the state of a removed sensor.
-    #[doc(hidden)]
     pub fn add_preset_sensor(
         &mut self,
         program: &str,
@@ -65,7 +63,6 @@ impl Folder {
     }
 
     /// Renames the sensor with the index `at` among a monitor's own ones. It keeps its key.
-    #[doc(hidden)]
     pub fn rename_preset_sensor(
         &mut self,
         program: &str,
@@ -95,7 +92,6 @@ impl Folder {
 
     /// Removes the sensor with the index `at` among a monitor's own ones, with its tiles, and with
     /// the steps, sentences and expectations about it.
-    #[doc(hidden)]
     pub fn remove_preset_sensor(&mut self, program: &str, at: usize) -> Result<(), String> {
         let own = self.own_sensors(program);
         let sensor = own.get(at).ok_or("the sensor is gone")?;

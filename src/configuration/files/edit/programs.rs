@@ -10,7 +10,6 @@ use crate::files::folder::Folder;
 
 impl Folder {
     /// The keys of all programs, as they are written. Empty if the file has a mistake.
-    #[doc(hidden)]
     pub fn program_keys(&self) -> Vec<toml::Table> {
         let scenario = self.scenario().parse::<toml::Table>().unwrap_or_default();
         let boards = scenario.get("board").and_then(toml::Value::as_array).into_iter().flatten();
@@ -20,7 +19,6 @@ impl Folder {
 
     /// Whether a step or an expectation names a program.
     #[cfg(feature = "live")]
-    #[doc(hidden)]
     pub fn script_names(&self, program: &str) -> bool {
         let mut without = self.clone();
         without.remove_steps(&[program.to_owned()]).is_ok()
@@ -28,7 +26,6 @@ impl Folder {
     }
 
     /// Sets a key of a program. A key with a dot, such as `will.retain`, is in an inner table.
-    #[doc(hidden)]
     pub fn set_program_key(
         &mut self,
         program: &str,
@@ -52,7 +49,6 @@ impl Folder {
 
     /// Lets a command do the work of a built-in program. It keeps its connection, its client id and
     /// its sensors.
-    #[doc(hidden)]
     pub fn replace_by_command(&mut self, program: &str, words: &[String]) -> Result<(), String> {
         self.edit_scenario(|document| {
             let table = find_program(document, program)

@@ -15,7 +15,6 @@ use crate::files::folder::Folder;
 
 impl Folder {
     /// Changes a sensor as [`Folder::change_sensor`] does, and updates all references to it.
-    #[doc(hidden)]
     pub fn edit_sensor(
         &mut self,
         program: &str,

@@ -26,7 +26,6 @@ impl Folder {
 
     /// The value of `key` (`unit` or `every`) for each of a program's own sensors. It is empty for
     /// a sensor without that key.
-    #[doc(hidden)]
     pub fn sensor_keys(&self, program: &str, key: &str) -> Vec<String> {
         let mut document = self.document().unwrap_or_default();
         own_sensors(&mut document, program)
@@ -36,7 +35,6 @@ impl Folder {
 
     /// Sets `unit` or `every` of a sensor to what the user has typed. An empty text removes the
     /// key.
-    #[doc(hidden)]
     pub fn set_sensor_key(
         &mut self,
         program: &str,

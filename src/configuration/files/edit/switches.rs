@@ -9,7 +9,6 @@ use crate::files::folder::Folder;
 
 impl Folder {
     /// Sets a switch of a program, or of the broker of the board with this name.
-    #[doc(hidden)]
     pub fn set_switch(&mut self, node: &str, switch: NodeSwitch) -> Result<(), String> {
         let (key, value): (_, Value) = match switch {
             NodeSwitch::Qos(qos) => ("qos", i64::from(qos.level()).into()),

@@ -38,7 +38,6 @@ pub struct NewTile {
 impl Folder {
     /// Tells whether tiles can be added to a program: it has nothing but tiles, and Twinboard does
     /// not write it anew.
-    #[doc(hidden)]
     pub fn takes_tiles(&self) -> impl Fn(&str, &Setup) -> bool {
         let document = self.document().ok();
         move |program, setup| {
@@ -49,7 +48,6 @@ impl Folder {
     }
 
     /// Adds a tile. `login` is the user name and the password that a new display needs.
-    #[doc(hidden)]
     pub fn add_tile(&mut self, tile: &NewTile, login: Option<(&str, &str)>) -> Result<(), String> {
         let new_name = self.new_name(&format!("{}_display", tile.board));
         let display = tile.display.as_deref().unwrap_or(&new_name);

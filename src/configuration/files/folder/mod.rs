@@ -48,20 +48,16 @@ pub struct Folder {
     /// If the config files are copies: the folder on the disk with the files that the user wrote.
     pub originals: Option<PathBuf>,
     /// The name of the file in that folder, if the user has opened only one.
-    #[doc(hidden)]
     pub opened_file: Option<Box<str>>,
     /// For the name of each copy, the path of its original in that folder, and the original's text.
     pub original_texts: BTreeMap<String, (String, String)>,
     /// The language of its lesson, if that is a translation.
     language: Option<Box<str>>,
     /// The brokers of which the conf files are copies, as they were opened.
-    #[doc(hidden)]
     pub project: Option<Arc<Project>>,
     /// How the copies differ from them, in a few words each.
-    #[doc(hidden)]
     pub differences: Box<[String]>,
     /// What is known about the real machines: their original files, passwords and certificates.
-    #[doc(hidden)]
     pub home: Arc<Home>,
 }
 
@@ -124,7 +120,6 @@ impl Folder {
     }
 
     /// Forgets the real files, and so the passwords, of brokers that the system no longer has.
-    #[doc(hidden)]
     pub fn forget_removed_brokers(&mut self) {
         Arc::make_mut(&mut self.home)
             .originals
@@ -161,7 +156,6 @@ impl Folder {
     }
 
     /// Sets the folder on the disk in which further files, such as included ones, are looked up.
-    #[doc(hidden)]
     pub fn set_path(&mut self, path: Option<PathBuf>) {
         self.prefix = path.as_ref().map_or_default(|path| with_slashes(path.join(""))).into();
         self.path = path;

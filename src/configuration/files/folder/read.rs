@@ -65,7 +65,6 @@ impl Folder {
 
     /// Reads a folder as [`Folder::read`] does, with the user's `--address` and `--variant`
     /// options. `host` is the name of the machine in messages.
-    #[doc(hidden)]
     pub fn read_choosing(path: &Path, choices: &Choices, host: &str) -> Result<Self, ConfError> {
         let folder = if path.is_file() { parent(path) } else { path };
         let folder = if folder == Path::new("") { Path::new(".") } else { folder };
@@ -191,7 +190,6 @@ impl Folder {
     }
 
     /// Works as [`Folder::from_files`], with the user's choices of both addresses and variants.
-    #[doc(hidden)]
     pub fn from_files_choosing(
         name: &str,
         given: &BTreeMap<String, String>,

@@ -30,7 +30,6 @@ pub fn contents(files: BTreeMap<String, String>) -> Contents {
 
 impl Folder {
     /// The folder's files, with `machines.json` if anything is known about the real machines.
-    #[doc(hidden)]
     pub fn own_files(&self) -> BTreeMap<String, String> {
         let mut files = self.files.clone();
         if *self.home != Home::default()
@@ -42,7 +41,6 @@ impl Folder {
     }
 
     /// [`Folder::own_files`] and the files that they name: all that is needed to run elsewhere.
-    #[doc(hidden)]
     pub fn all_files(&self) -> BTreeMap<String, String> {
         let confs = self.files.iter().filter(|(name, _)| is_conf(name.as_ref()));
         confs.flat_map(|(_, text)| self.files_named_in(text)).chain(self.own_files()).collect()
@@ -55,7 +53,6 @@ impl Folder {
 
     /// The folder into which edits are saved. A draft has none, and a lesson must stay as it is for
     /// the next learner.
-    #[doc(hidden)]
     pub fn own_place(&self) -> Option<&Path> {
         if self.is_draft() || self.files.contains_key(LESSON_FILE) { None } else { self.path() }
     }

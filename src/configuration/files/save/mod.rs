@@ -12,6 +12,5 @@ pub mod in_place;
 pub mod machines;
 pub mod origin;
 mod summary;
-#[doc(hidden)]
 pub mod without_secrets;
-pub(crate) mod zip;
+pub mod zip;

@@ -98,7 +98,6 @@ pub enum Harm {
 
 impl Check {
     /// The text of `check --explain`, with the sources of what the check knows.
-    #[doc(hidden)]
     pub fn explanation(&self) -> String {
         let mut text = format!("{}: {}\n\n{}\n", self.id, self.about, self.why);
         if self.id == service::CHECK.id {
@@ -112,7 +111,6 @@ impl Check {
 }
 
 impl Finding {
-    #[doc(hidden)]
     pub fn harm(&self) -> Harm {
         let is_of = |checks: &[&Check]| checks.iter().any(|check| check.id == self.id);
         let is_about_start = is_of(&[&mistake::CHECK, &mistake::EMPTY_PREFIX]);
@@ -151,19 +149,16 @@ impl Finding {
     }
 
     /// Whether it says that a broker keeps old retained messages, although nothing fails.
-    #[doc(hidden)]
     pub fn is_stale_state(&self) -> bool {
         self.id == retain_flag::CHECK.id && self.severity > Severity::Note
     }
 
     /// Whether it only says that Twinboard ignores a line of mosquitto.
-    #[doc(hidden)]
     pub fn is_ignored_line(&self) -> bool {
         self.id == mistake::UNSUPPORTED.id && self.severity == Severity::Note
     }
 
     /// Whether the finding comes from the parser of the config file.
-    #[doc(hidden)]
     pub fn is_about_a_line(&self) -> bool {
         ABOUT_A_LINE.iter().any(|check| check.id == self.id)
     }
@@ -187,7 +182,6 @@ impl Finding {
     }
 
     /// Whether it can stop a real message, but not a simulated one.
-    #[doc(hidden)]
     pub fn is_obstacle(&self) -> bool {
         let checks = [&mistake::CHECK, &unreachable::CHECK, &mistake::REFUSES_ALL];
         self.severity > Severity::Note && checks.iter().any(|check| check.id == self.id)

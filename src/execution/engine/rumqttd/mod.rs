@@ -55,7 +55,6 @@ const BOARD_SEGMENTS: Segments = Segments { count: SEGMENTS, bytes: SEGMENT_BYTE
 
 /// What rumqttd is started for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Purpose {
     Board,
     BoardWithJournal,
@@ -76,13 +75,11 @@ pub fn run(port: u16, mqtt5: bool) -> io::Result<()> {
 }
 
 /// As [`run`] for MQTT 3.1.1, but for a board.
-#[doc(hidden)]
 pub fn run_for_board(port: u16) -> io::Result<()> {
     runtime_for_board()?.block_on(serve(port, WithoutHeldAcks::default(), BOARD_SEGMENTS))
 }
 
 /// As [`run_for_board`], with a journal in the working folder. It returns after a stop.
-#[doc(hidden)]
 pub fn run_with_journal(port: u16, reports: io::Stdout) -> io::Result<()> {
     let file = std::env::current_dir()?.join(journal::FILE);
     journal::run(

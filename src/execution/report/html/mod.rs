@@ -14,7 +14,6 @@ mod tests;
 use time::UtcOffset;
 use twinboard_configuration::conf::secrets::NOTICE;
 
-#[doc(hidden)]
 pub use self::svg::escape;
 use super::Report;
 use super::detail::Detail;

@@ -197,12 +197,13 @@ impl Format for PcapNg {
             | Event::Fresh
             | Event::Missed { .. }
             | Event::Note(_) => {
-                if self.remarks.len() < MAX_REMARKS && !entry.event.is_fact() {
+                if self.remarks.len() < MAX_REMARKS {
                     self.remarks
                         .push(format!("before this: {}", entry_text::event_text(&entry.event)));
                 }
             }
-            Event::Bridges(_)
+            Event::Fact(_)
+            | Event::Bridges(_)
             | Event::SameBrokers(_)
             | Event::AccessLists(_)
             | Event::Broker { .. }

@@ -37,7 +37,6 @@ pub enum WaitFor {
 }
 
 /// What a world answers to a script that waits for its last command.
-#[doc(hidden)]
 pub enum Answer {
     /// The command has reached its goal, and a script has nothing else to learn.
     Done,
@@ -67,7 +66,6 @@ pub trait ScriptTarget {
     ) -> Result<Option<Arc<Snapshot>>, Self::Error>;
     /// Waits for the last command. The time for a snapshot grows with the system, so a world may
     /// answer without one, unless the script `needs_snapshot`.
-    #[doc(hidden)]
     fn await_command(&mut self, _needs_snapshot: bool) -> Result<Answer, Self::Error> {
         self.next_snapshot(COMMAND_TIMEOUT, WaitFor::Command).map(Answer::Snapshot)
     }
@@ -80,7 +78,6 @@ pub trait ScriptTarget {
 }
 
 /// What a player tells its caller while it plays a script.
-#[doc(hidden)]
 pub enum Progress<'a> {
     /// The script acts on this snapshot.
     Snapshot(&'a Snapshot),
@@ -150,7 +147,6 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     }
 
     /// As [`Self::play`], but `watch` learns all that happens.
-    #[doc(hidden)]
     pub fn play_and_watch(
         &mut self,
         steps: Vec<Step>,
@@ -225,7 +221,6 @@ impl<'a, S: ScriptTarget> ScriptPlayer<'a, S> {
     }
 
     /// Waits until a snapshot meets a condition, at most until the time `until`.
-    #[doc(hidden)]
     pub fn wait_until(
         &mut self,
         until: Duration,

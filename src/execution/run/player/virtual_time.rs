@@ -30,7 +30,6 @@ pub trait VirtualTime {
     /// The current state, as scripts see it.
     fn snapshot(&mut self) -> Snapshot;
     /// Whether a script must look at a snapshot after its command, for example to see a refusal.
-    #[doc(hidden)]
     fn script_needs_snapshot(&self) -> bool {
         true
     }

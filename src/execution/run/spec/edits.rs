@@ -29,13 +29,11 @@ impl Source {
 
 impl RunSpec {
     /// The index of the last edit among the user's steps.
-    #[doc(hidden)]
     pub fn last_edit(&self) -> Option<usize> {
         self.manual_steps.iter().rposition(|step| step.edited_files().is_some())
     }
 
     /// The files after all edits.
-    #[doc(hidden)]
     pub fn last_folder(&self) -> Result<Folder, RunSpecError> {
         match self.manual_steps.iter().rev().find_map(ManualStep::edited_files) {
             Some(files) => self.scenario.folder_with(files),

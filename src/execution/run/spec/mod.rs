@@ -10,6 +10,8 @@
 //! A built-in scenario is saved as its name and a digest of its files. Any other scenario is saved
 //! with its files, so the run can be repeated on another machine. Secrets are removed from them.
 
+mod cluster_runs;
+pub(crate) mod digests;
 mod edits;
 mod placeholders;
 mod text;
@@ -183,7 +185,6 @@ fn open(folder: &Folder) -> Result<CheckedScenario, ConfError> {
 }
 
 /// Overrides that put Twinboard's own broker on each board whose broker cannot be simulated.
-#[doc(hidden)]
 pub fn simulated_engines(folder: &Folder) -> Vec<EngineOverride> {
     let others = folder
         .boards()

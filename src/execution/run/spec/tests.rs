@@ -195,7 +195,7 @@ fn a_link_opens_with_the_punctuation_of_a_chat_around_it() {
 /// `EQUIVALENT` pairs the digests in runs that were saved earlier with those of the present files.
 #[test]
 fn a_scenario_with_other_comments_has_not_changed() {
-    for (saved, present) in crate::compat::digests::EQUIVALENT {
+    for (saved, present) in crate::run::spec::digests::EQUIVALENT {
         let has_digest =
             |name: &&&str| digest(&Folder::builtin(name).expect("built in")) == present;
         let name = twinboard_configuration::conf::builtin::NAMES
@@ -284,7 +284,7 @@ const RELEASED_RUNS: [(&str, &[&str], u32); 10] = [
     ("redundant-tree", &["0caa9799", "adc1bc4e", "46b0f477", "903e9be5", ""], 2_632_595_421),
 ];
 
-/// If this fails after a change of a built-in scenario, keep its earlier files in `compat/digests.rs`.
+/// If this fails after a change of a built-in scenario, keep its earlier files in `digests.rs`.
 #[test]
 fn a_released_run_stays_the_same_when_its_scenario_changes() {
     for (name, digests, checksum) in RELEASED_RUNS {

@@ -8,7 +8,7 @@
 //! run = 1
 //! scenario = "dual-board"
 //! digest = "1f0c94ab"                 # of a built-in scenario; others have `[files]` instead
-//! handover = true                     # only with a cluster: see `compat/cluster_runs.rs`
+//! handover = true                     # only with a cluster: see `cluster_runs.rs`
 //! seed = 7
 //! script = false                      # the steps below replace the script
 //! position = 311                      # what windows show first: this turn of the run,
@@ -52,7 +52,7 @@ use twinboard_messaging::random::Random;
 use twinboard_messaging::text::brief;
 
 use super::{ManualStep, Placeholders, RunSpec, RunSpecError, Source, digest, open};
-use crate::compat::{cluster_runs, digests};
+use super::{cluster_runs, digests};
 use crate::run::timeline::Moment;
 
 /// The format version that this module writes and reads.
@@ -138,7 +138,6 @@ impl RunSpec {
 
     /// The version and the letters of a compact string, alone or at the end of a link. Chats and
     /// mails put brackets, quotes or a full stop around it.
-    #[doc(hidden)]
     pub fn find_string(text: &str) -> Option<(&str, &str)> {
         // A comment of a run's file begins with `#`.
         let text =

@@ -128,7 +128,6 @@ impl Controller {
     }
 
     /// Carries out the requests in order, each to its end.
-    #[doc(hidden)]
     pub fn handle(&mut self, requests: impl IntoIterator<Item: Into<Request>>) -> ControlFlow<()> {
         self.submit(requests.into_iter().map(Into::into));
         self.work_while(|| true)
@@ -137,7 +136,6 @@ impl Controller {
     /// Adds requests to those that [`Self::work_while`] carries out. A pause or another jump
     /// abandons a long jump, and any request abandons *What if*. Of several jumps in a row only the
     /// last one is done, because dragging the slider sends many.
-    #[doc(hidden)]
     pub fn submit(&mut self, requests: impl Iterator<Item = Request>) {
         let is_jump = |request: &Request| {
             matches!(request, Request::Command(Command::RunControl(RunControl::Jump(_))))
@@ -162,14 +160,12 @@ impl Controller {
     }
 
     /// Whether a request is not carried out yet.
-    #[doc(hidden)]
     pub fn is_busy(&self) -> bool {
         self.long_request.is_some() || !self.requests.is_empty()
     }
 
     /// Works on the requests until all are done, or until `has_time` says no after a slice. Breaks
     /// at [`Command::Quit`].
-    #[doc(hidden)]
     pub fn work_while(&mut self, has_time: impl Fn() -> bool) -> ControlFlow<()> {
         loop {
             if let Some(task) = self.long_request.take() {

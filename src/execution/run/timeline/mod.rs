@@ -36,13 +36,11 @@ use twinboard_configuration::system::{Command, System};
 
 use super::explore::repair_and_judge;
 use super::spec::RunSpec;
-use crate::compat::facts::without_facts;
 use crate::trace::Entry;
 use crate::verdict::Verdict;
 use crate::world::Snapshot;
 
 pub use controller::Controller;
-#[doc(hidden)]
 pub use controller::MAX_ARCHIVED;
 pub use sim_run::SimRun;
 #[cfg(feature = "live")]
@@ -169,12 +167,14 @@ impl Timeline {
         &self.entries[..count]
     }
 
-    /// The checksum of the entries up to the current position: the same on every machine.
+    /// The checksum of the entries up to the current position: the same on every machine. Links
+    /// store it, so it leaves out the facts, and numbers the other entries without them.
     pub fn checksum(&self) -> u32 {
         let mut crc = CrcWriter::new(io::sink());
-        for entry in without_facts(self.entries().iter().map(|placed| &*placed.entry)) {
+        let entries = self.entries().iter().map(|placed| &*placed.entry);
+        for (number, entry) in (1..).zip(entries.filter(|entry| !entry.event.is_fact())) {
             // Nothing can fail here: see `trace::Entry`.
-            let _ = serde_json::to_writer(&mut crc, &entry);
+            let _ = serde_json::to_writer(&mut crc, &Entry { number, ..entry.clone() });
         }
         crc.crc().sum()
     }
@@ -319,7 +319,6 @@ impl Timeline {
     }
 
     /// As [`Self::conclusion`], with the whole snapshot.
-    #[doc(hidden)]
     pub fn after_repairs(&self) -> (Snapshot, Option<String>) {
         let mut run = self.run.clone();
         let unsettled = repair_and_judge(run.world_mut(), &mut |_| true);

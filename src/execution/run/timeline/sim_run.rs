@@ -143,7 +143,6 @@ impl SimRun {
     }
 
     /// A snapshot that has only what a script reads.
-    #[doc(hidden)]
     pub fn snapshot_for_script(&mut self) -> Snapshot {
         let snapshot = self.world.snapshot_for_script();
         Snapshot { commands_done: self.commands_done(), ..snapshot }

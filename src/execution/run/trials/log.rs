@@ -177,7 +177,7 @@ impl Log {
             }
             event => {
                 if let Some(fact) = event.fact() {
-                    self.record_fact(subject, entry.at, fact);
+                    self.record_fact(subject, entry.at, fact.clone());
                 }
             }
         }

@@ -145,7 +145,8 @@ impl Ledger {
                 self.conclusion = Some((entry.number, Arc::new(verdict), Arc::new(account)));
             }
             // These concern at most `clients`, which has seen them above.
-            Fact::Address { .. }
+            Fact::Unknown(_)
+            | Fact::Address { .. }
             | Fact::ClosedByClient { .. }
             | Fact::ProgramStarted { .. }
             | Fact::ProgramEnded { .. }
@@ -186,14 +187,12 @@ impl Ledger {
 
     /// The verdict with which the run has ended, if the trace has one.
     #[cfg(feature = "live")]
-    #[doc(hidden)]
     pub fn final_verdict(&self) -> Option<Arc<Verdict>> {
         let (_, verdict, _) = self.conclusion.as_ref()?;
         Some(Arc::clone(verdict))
     }
 
     /// The account with which the run has ended, or else the present one.
-    #[doc(hidden)]
     pub fn final_account(&self) -> Arc<Account> {
         match &self.conclusion {
             Some((.., account)) => Arc::clone(account),

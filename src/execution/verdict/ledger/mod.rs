@@ -103,7 +103,6 @@ pub struct Ledger {
     entries: EntryLog,
     now: Duration,
     /// Only for showing times. The verdict does not depend on it.
-    #[doc(hidden)]
     pub wall_clock: WallClock,
     pub(super) system: Arc<SystemFacts>,
     protocol: ProtocolChecker,
@@ -160,7 +159,7 @@ impl Ledger {
         }
         self.prepare_account(entry);
         if let Some(fact) = entry.event.fact() {
-            return self.record_fact(fact, entry);
+            return self.record_fact(fact.clone(), entry);
         }
         let transition = self.protocol.follow(entry);
         self.clients.record(
@@ -253,7 +252,7 @@ impl Ledger {
             Some(
                 fact @ (Fact::System(_) | Fact::Attempts { .. } | Fact::ClosedByClient { .. }),
             ) => {
-                self.record_fact(fact, entry);
+                self.record_fact(fact.clone(), entry);
             }
             Some(_) => {}
             None => self.clients.twins.record(entry, &self.system, &mut self.causes),
@@ -350,7 +349,6 @@ impl Ledger {
     }
 
     /// The reasons why something does not work as its owner expects, each in words.
-    #[doc(hidden)]
     pub fn diagnoses(&self) -> Vec<Diagnosis> {
         let mut causes = self.causes.clone();
         self.clients.add_open(self.now, &self.system, &mut causes);
@@ -507,7 +505,6 @@ impl Ledger {
     }
 
     /// The retained messages that a split brain has cost, besides those with a lost delivery.
-    #[doc(hidden)]
     pub fn retained_set_aside(&self) -> &CappedList<Message> {
         &self.retained_set_aside
     }
@@ -522,7 +519,6 @@ impl Ledger {
         self.restarts.has_ended_since(broker, entry)
     }
 
-    #[doc(hidden)]
     pub fn journeys(&self) -> Journeys {
         Journeys::of(self)
     }

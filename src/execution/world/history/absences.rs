@@ -67,7 +67,6 @@ impl QueuedStates {
 
 impl History {
     /// The states of a sensor that were published while a program was away, as they have reached it.
-    #[doc(hidden)]
     pub fn queued(&self, program: &NodeName, sensor: &SensorName) -> &Lane {
         let lane = self.queued_states.lanes.get(&(program.clone(), sensor.clone()));
         lane.map_or(&EMPTY, Arc::as_ref)

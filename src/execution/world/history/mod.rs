@@ -290,11 +290,11 @@ impl History {
                     ChangeKind::Problem(Problem::Reported(Arc::clone(entry))),
                 );
             }
-            Event::Note(_) if matches!(entry.event.fact(), Some(Fact::ProgramEdited { .. })) => {
+            Event::Fact(fact) if matches!(**fact, Fact::ProgramEdited { .. }) => {
                 self.last_edit = entry.number;
             }
-            Event::Note(_) => {
-                if let Some(Fact::Successor { program, connection }) = entry.event.fact() {
+            Event::Fact(fact) => {
+                if let Fact::Successor { program, connection } = &**fact {
                     let has_come = connection.is_some();
                     self.add(program.as_str(), entry, ChangeKind::Successor { has_come });
                 }

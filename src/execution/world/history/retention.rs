@@ -41,7 +41,6 @@ struct StateTopic {
 
 /// A program has answered another client's message on its topic with its own states.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Replacement<'a> {
     pub at: Duration,
     pub topic: &'a Topic,
@@ -87,7 +86,6 @@ impl Retention {
         all
     }
 
-    #[doc(hidden)]
     pub fn last_replacement(&self) -> Option<Replacement<'_>> {
         let all = self.topics.iter().flat_map(|(topic, all)| {
             all.iter().filter_map(move |it| {
@@ -150,9 +148,9 @@ impl Retention {
             }
             Event::Power { board, on: false } => board.clone(),
             event => match event.fact() {
-                Some(Fact::BrokerCrashed { board, .. }) => board,
+                Some(Fact::BrokerCrashed { board, .. }) => board.clone(),
                 Some(Fact::DiskErased { board }) => {
-                    return self.lose_all(&board, entry.at, &LossReason::DiskErased(board.clone()));
+                    return self.lose_all(board, entry.at, &LossReason::DiskErased(board.clone()));
                 }
                 _ => return,
             },

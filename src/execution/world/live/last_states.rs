@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use twinboard_messaging::program::Origin;
 
+use super::data::old_last_states;
 use super::data::{Data, json};
-use crate::compat;
 use crate::world::Snapshot;
 use crate::world::reading::lost_states::{LastState, LastStates, engine_of};
 
@@ -34,7 +34,7 @@ impl LastStatesFile {
     /// Reads the states of the previous start.
     pub(super) fn open(data: &Data, now: Duration) -> Self {
         let path = data.last_states();
-        let states = json::read(&path).or_else(|| compat::last_states::last_states(data));
+        let states = json::read(&path).or_else(|| old_last_states::last_states(data));
         let states = states.unwrap_or_default();
         let earlier = Arc::new(states.clone());
         Self { path, earlier, states, is_written: false, has_warned: false, opened_at: now }

@@ -37,7 +37,6 @@ mod view;
 mod waiting_counter;
 
 pub use self::broker::seed;
-#[doc(hidden)]
 pub use self::ports::PortChoice;
 
 use std::collections::{BTreeMap, BTreeSet};

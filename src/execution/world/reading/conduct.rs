@@ -173,7 +173,6 @@ impl fmt::Display for Standing {
 impl Snapshot {
     /// How one of the user's programs is doing; `None` for a built-in program, and in simulated
     /// time.
-    #[doc(hidden)]
     pub fn standing(&self, program: &ProgramView) -> Option<Standing> {
         let conduct = &self.lab.command(&program.name)?.conduct;
         Some(match (&conduct.crash, &program.run, conduct.absent_since) {
@@ -226,14 +225,12 @@ impl Snapshot {
     }
 
     /// Whether a click waits in the standard input of one of the user's programs.
-    #[doc(hidden)]
     pub fn has_unread_click(&self, program: &ProgramView) -> bool {
         self.lab.command(&program.name).is_some_and(|view| view.conduct.has_unread_click)
     }
 
     /// Why a click on a sensor of one of the user's programs has had no effect, as sentences. Only
     /// Linux shows whether the program has read it, so elsewhere this names a condition.
-    #[doc(hidden)]
     pub fn why_click_is_unused(&self, program: &ProgramView) -> Option<String> {
         let name = crate::trace::names::part(&self.system, program.name.as_str());
         if self.has_unread_click(program) {
@@ -254,7 +251,6 @@ impl Snapshot {
 
     /// What a user should know about a program besides its standing, as sentences without their
     /// full stops.
-    #[doc(hidden)]
     pub fn remarks_on(&self, program: &ProgramView) -> Vec<String> {
         let Some(conduct) = self.lab.command(&program.name).map(|view| &view.conduct) else {
             return Vec::new();

@@ -108,7 +108,6 @@ pub struct Crossings<'a> {
 
 impl Snapshot {
     /// The crossings of all bridges, each with whether it works at this moment.
-    #[doc(hidden)]
     pub fn crossings(&self) -> Crossings<'_> {
         let down = self.brokers().filter(|(_, broker)| broker.run != RunState::Running);
         let down: BTreeSet<_> = down.map(|(host, _)| &host.name).collect();

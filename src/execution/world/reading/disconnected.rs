@@ -57,14 +57,12 @@ struct WaitingMachine<'a> {
 
 impl Snapshot {
     /// The bridges and built-in programs that stay disconnected without a fault.
-    #[doc(hidden)]
     pub fn disconnected_parts(&self) -> Vec<DisconnectedPart> {
         self.failing_dialers().map(|dialer| dialer.describe(self)).collect()
     }
 
     /// A machine that waits for its partner while nobody serves their clients, and a short sentence
     /// that says so. A normal start and a takeover do not count.
-    #[doc(hidden)]
     pub fn unserved_pair(&self) -> Option<(NodeName, String)> {
         let WaitingMachine { host, partner } = self.waiting_machines().next()?;
         let sentence = format!("Nobody serves: {} waits for {}", host.title, partner.title);

@@ -54,7 +54,6 @@ impl Subscriber {
 
 impl Snapshot {
     /// Collects all subscribers that the settings name: each program, and both ends of each bridge.
-    #[doc(hidden)]
     pub fn follower(&self) -> Follower<'_> {
         let programs = self.programs().filter_map(|(_, program)| {
             let facts = &program.setup.facts;

@@ -26,7 +26,6 @@ pub fn sentences(snapshot: &Snapshot, name: impl Fn(&str) -> String) -> Vec<Stri
 }
 
 /// The same for only some of the lost states.
-#[doc(hidden)]
 pub fn sentences_about(
     snapshot: &Snapshot,
     mut rest: Vec<&LostState>,

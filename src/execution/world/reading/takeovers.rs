@@ -5,7 +5,6 @@ use crate::world::snapshot::{ProgramView, Snapshot};
 
 impl Snapshot {
     /// The diagnosis of a shared client id, while the takeovers go on.
-    #[doc(hidden)]
     pub fn takeovers(&self, program: &ProgramView) -> Option<&Diagnosis> {
         let id = &program.setup.facts.session.client_id;
         let mut causes = self.lab.causes.iter();

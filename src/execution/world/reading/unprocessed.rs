@@ -8,7 +8,6 @@ use crate::world::snapshot::Snapshot;
 impl Snapshot {
     /// The messages that still waited in this program when it was stopped or killed, summed over
     /// its processes since the last fresh start.
-    #[doc(hidden)]
     pub fn unprocessed(&self, program: &NodeName) -> u64 {
         self.lab.totals.unprocessed.get(program).copied().unwrap_or_default()
     }

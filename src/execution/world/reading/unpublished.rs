@@ -24,7 +24,6 @@ impl UnpublishedNumbers {
 }
 
 impl Snapshot {
-    #[doc(hidden)]
     pub fn unpublished_numbers(&self, account: &Account) -> Vec<UnpublishedNumbers> {
         let mut found = Vec::new();
         for (_, tally) in self.programs() {

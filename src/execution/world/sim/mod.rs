@@ -55,7 +55,6 @@ mod tests;
 mod view;
 mod watch;
 mod wiring;
-#[doc(hidden)]
 pub mod witness;
 mod world;
 

@@ -235,20 +235,17 @@ impl Sim {
 
 impl World {
     /// What has happened since the last call. Nothing is kept before the first call.
-    #[doc(hidden)]
     pub fn take_sightings(&mut self) -> Vec<Sighting> {
         self.sim.sightings.replace(Vec::new()).unwrap_or_default()
     }
 
     /// A board's broker while it serves clients, and its disk.
-    #[doc(hidden)]
     pub fn machine(&self, board: &HostName) -> (Option<&Broker>, &StoredState) {
         let node = self.sim.node_number(&NodeName::new(board.as_str()));
         (self.sim.broker(node), self.sim.disk(node).stored_state())
     }
 
     /// A board's broker or standby while it is neither ended nor frozen.
-    #[doc(hidden)]
     pub fn answering_replica(
         &self,
         board: &HostName,
@@ -257,13 +254,11 @@ impl World {
         if node.is_frozen() { None } else { node.broker.as_ref() }
     }
 
-    #[doc(hidden)]
     pub fn has_disk_fault(&self, board: &HostName) -> bool {
         self.sim.disk(self.sim.node_number(&NodeName::new(board.as_str()))).fault().is_some()
     }
 
     /// Connects a new client to a board's broker. It publishes these messages, and stays connected.
-    #[doc(hidden)]
     pub fn publish_from_outside(&mut self, board: &HostName, link: Link, messages: Vec<Message>) {
         let node = self.sim.node_number(&NodeName::new(board.as_str()));
         let mut client = Client::new(node, &format!("outside_{board}"), true);
@@ -276,7 +271,6 @@ impl World {
 
     /// Adds a client with a persistent session that is not a program of the system. It dials these
     /// boards in turn, through the cable of the first.
-    #[doc(hidden)]
     pub fn subscribe_from_outside(
         &mut self,
         boards: &[HostName],
@@ -294,13 +288,11 @@ impl World {
     }
 
     /// The cable of a connection, while that is open.
-    #[doc(hidden)]
     pub fn cable_of(&self, connection: u64) -> Option<CableName> {
         Some(self.sim.connections.get(connection)?.cable.clone())
     }
 
     /// The packets that wait in cables, each with the number of its connection.
-    #[doc(hidden)]
     pub fn packets_in_cables(&self) -> Vec<(u64, Bytes)> {
         self.sim
             .connections
@@ -314,7 +306,6 @@ impl World {
     }
 
     /// Whether a broker has a standby, and that does not have its state.
-    #[doc(hidden)]
     pub fn is_pair_apart(&self) -> bool {
         let mut pair =
             self.sim.nodes.iter().filter(|node| node.settings().standby.is_some()).peekable();
@@ -326,7 +317,6 @@ impl World {
     }
 
     /// Whether a packet or a commit arrives as soon as enough time has passed.
-    #[doc(hidden)]
     pub fn is_in_flight(&self) -> bool {
         use SimEvent::{Arrive, Close, Committed, QueueDue, Read};
         self.sim.event_queue.values().any(|event| {
@@ -339,7 +329,6 @@ impl World {
 
     /// Closes the lab (`cleanly`) or kills it, and starts it again on its old disks, with a new
     /// trace.
-    #[doc(hidden)]
     #[must_use]
     pub fn restarted(&mut self, cleanly: bool, seed: u64) -> Self {
         if cleanly {

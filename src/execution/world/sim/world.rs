@@ -272,7 +272,6 @@ impl World {
     }
 
     /// See [`Ledger::skip_account`].
-    #[doc(hidden)]
     pub fn skip_account(&mut self) {
         if let Some(recorded) = &mut self.sim.record {
             recorded.record.ledger.skip_account();
@@ -321,7 +320,6 @@ impl World {
     }
 
     /// Whether a snapshot would show a script a refused command, a loop, or clients of the console.
-    #[doc(hidden)]
     pub fn script_needs_snapshot(&self) -> bool {
         let record = self.world_record();
         record.why_not_done.is_some()
@@ -349,7 +347,6 @@ impl World {
 
     /// Adds to a snapshot of this world what a final verdict would find in it. Only the windows
     /// need that.
-    #[doc(hidden)]
     pub fn inspect(&self, snapshot: &mut Snapshot) {
         snapshot.lab.breaches = self.world_record().inspect(snapshot);
     }

@@ -63,13 +63,11 @@ impl PasswordHash {
     }
 
     /// The hash whose text is [`Self::quick`].
-    #[doc(hidden)]
     pub fn unsalted(password: &[u8]) -> Self {
         Self { method: Method::Sha512, salt: Vec::new(), hash: Sha512::digest(password).to_vec() }
     }
 
     /// The text of a hash as `mosquitto_passwd` 2.0 writes it. Mosquitto 2.1 reads it, too.
-    #[doc(hidden)]
     pub fn salted(password: &[u8], salt: &[u8; 12]) -> String {
         const ITERATIONS: u32 = 101;
         let mut hash = [0; HASH_BYTES];

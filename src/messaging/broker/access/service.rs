@@ -50,19 +50,15 @@ pub struct Service {
     /// A login that it accepts in place of `login`, if the account is set up for that.
     other_login: Option<Login>,
     /// The port at which a client with a certificate needs a `bridge_alpn`, and its value.
-    #[doc(hidden)]
     pub certificate_alpn: Option<(u16, String)>,
     /// Whether it grants its highest QoS to a subscription that asks for more.
     #[serde(default)]
-    #[doc(hidden)]
     pub lowers_subscriptions: bool,
     /// Whether it has shared subscriptions.
     #[serde(default = "yes")]
-    #[doc(hidden)]
     pub shares: bool,
     /// Whether an account can have other topics than those of `publish` and `subscribe`.
     #[serde(default)]
-    #[doc(hidden)]
     pub has_topics_by_account: bool,
     /// What `remote_clientid` must be.
     pub client_id: Option<String>,
@@ -165,7 +161,6 @@ impl Service {
     }
 
     /// The same service for any client and any topic. Its limits on QoS, retained messages and sessions stay.
-    #[doc(hidden)]
     pub fn open_to_all(&self) -> &'static Self {
         static OPEN: LazyLock<Vec<Service>> = LazyLock::new(|| {
             let versions = [ProtocolLevel::V31, ProtocolLevel::V311, ProtocolLevel::V5];
@@ -199,7 +194,6 @@ impl Service {
     }
 
     /// What most bridges use in this direction. `client` is `+` if the client id is not known.
-    #[doc(hidden)]
     pub fn usual_topic(&self, direction: Direction, client: &str) -> Option<String> {
         let usual = if direction == Direction::Out { &self.usual_out } else { &self.usual_in };
         let client = if client == "+" { "DEVICE" } else { client };
@@ -235,7 +229,6 @@ impl Service {
     }
 
     /// Whether a topic has more than `max_slashes`. Topics that begin with `$` are exempt.
-    #[doc(hidden)]
     pub fn is_too_deep(&self, topic: &str) -> bool {
         !topic.starts_with('$')
             && self.max_slashes.is_some_and(|most| topic.matches('/').count() > most)
@@ -256,7 +249,6 @@ impl Service {
     }
 
     /// As [`Self::transport_problem`], for a bridge, which may have the service's other login.
-    #[doc(hidden)]
     pub fn bridge_problem(
         &self,
         port: u16,
@@ -274,7 +266,6 @@ impl Service {
     }
 
     /// Whether a bridge has what `other_login` asks for.
-    #[doc(hidden)]
     pub fn has_other_login(&self, tls: Option<&BridgeTls>, has_user: bool) -> bool {
         match self.other_login {
             Some(Login::Certificate) => tls.is_some_and(|tls| tls.certificate.is_some()),
@@ -334,7 +325,6 @@ pub fn find(host: &str) -> Option<&'static Service> {
 }
 
 /// The service to which a bridge leads, by its host name or by its topics.
-#[doc(hidden)]
 pub fn of_bridge(address: &Address, rules: &BridgeRules) -> Option<&'static Service> {
     let has = |pattern: &String| {
         rules.iter().any(|rule| matches_glob(pattern, rule.remote_filter().as_str()))

@@ -55,7 +55,6 @@ impl Broker {
     }
 
     /// For tests: the messages that are not computed yet, each with its number.
-    #[doc(hidden)]
     pub fn uncomputed(&self) -> impl Iterator<Item = (MessageId, &Message)> {
         self.backlog.waiting().map(|numbered| (numbered.id, &*numbered.message))
     }

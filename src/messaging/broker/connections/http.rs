@@ -36,13 +36,11 @@ pub fn bridge_topic(bridge: &str, topic: &str) -> String {
 }
 
 /// The user name and the password in an API key. A key without a colon is a user with an empty password.
-#[doc(hidden)]
 pub fn login_of_key(key: &str) -> (&str, &str) {
     key.split_once(':').unwrap_or((key, ""))
 }
 
 /// The HTTP status for the reason code with which the broker has answered the message of a request.
-#[doc(hidden)]
 pub fn status(reason: Reason, is_for_bridge: bool) -> u16 {
     match reason {
         Reason::NoMatchingSubscribers if is_for_bridge => 404,

@@ -61,7 +61,6 @@ impl Room {
 
 impl Broker {
     /// Lists the persistent sessions and the retained messages, as far as the limits allow.
-    #[doc(hidden)]
     pub fn inventory(&self) -> Inventory {
         let mut sessions: Vec<_> =
             self.sessions.iter().filter(|session| session.persistent).collect();

@@ -18,7 +18,6 @@ impl Broker {
     }
 
     /// For tests: all messages that are queued or in flight, each with its session.
-    #[doc(hidden)]
     pub fn queued(&self) -> impl Iterator<Item = (&Session, &PendingDelivery)> {
         let sessions = self.sessions.iter();
         sessions.flat_map(|session| session.outgoing.items().map(move |item| (session, item)))

@@ -6,17 +6,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[doc(hidden)]
 pub use super::topics::FromDisk;
 pub use super::topics::TopicTable;
 use crate::broker::storage::durable::Stage;
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
 
 /// How many retained messages a status has.
-#[doc(hidden)]
 pub const MAX_RETAINED: usize = 200;
 /// How many waiting messages a status has for each session.
-#[doc(hidden)]
 pub const MAX_WAITING: usize = 20;
 
 /// A broker at one moment.

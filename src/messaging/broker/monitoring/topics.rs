@@ -25,13 +25,10 @@ const MAX_HISTORY_PAYLOAD: usize = 80;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TopicTable {
     topics: RedBlackTreeMapSync<Topic, TopicState>,
-    #[doc(hidden)]
     pub from_disk: FromDisk,
     /// How many sessions and queued messages a standby has in its copy. It has no [`Status::sessions`](crate::broker::Status).
-    #[doc(hidden)]
     pub copy: CopyCounts,
     /// How many messages a broker with `work_ms`, or its standby, has not cleared.
-    #[doc(hidden)]
     pub backlog: usize,
 }
 
@@ -92,34 +89,28 @@ impl TopicMessage {
 }
 
 impl TopicTable {
-    #[doc(hidden)]
     pub fn get(&self, topic: &Topic) -> Option<&TopicState> {
         self.topics.get(topic)
     }
 
-    #[doc(hidden)]
     pub fn iter(&self) -> impl Iterator<Item = (&Topic, &TopicState)> {
         self.topics.iter()
     }
 
-    #[doc(hidden)]
     pub fn size(&self) -> usize {
         self.topics.size()
     }
 
-    #[doc(hidden)]
     pub fn is_full(&self) -> bool {
         self.topics.size() >= MAX_TOPICS
     }
 
     /// Whether this is an unchanged copy of `other`.
-    #[doc(hidden)]
     pub fn is_copy_of(&self, other: &Self) -> bool {
         self.topics.ptr_eq(&other.topics)
     }
 
     /// Sets the last message of a topic.
-    #[doc(hidden)]
     pub fn publish(&mut self, topic: &Topic, last: TopicMessage) {
         if topic.is_dollar() {
             return;
@@ -140,7 +131,6 @@ impl TopicTable {
     }
 
     /// Makes the last message of a topic its retained one. A message without payload deletes that.
-    #[doc(hidden)]
     pub fn retain_last(&mut self, topic: &Topic) {
         if let Some(state) = self.topics.get_mut(topic) {
             state.retained =

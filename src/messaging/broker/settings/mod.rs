@@ -5,7 +5,6 @@
 //! This folder has plain data, and decides nothing.
 
 pub(super) mod address;
-#[doc(hidden)]
 pub mod differences;
 pub mod transport;
 
@@ -52,7 +51,6 @@ pub struct Settings {
 }
 
 impl Settings {
-    #[doc(hidden)]
     pub fn set_like_mosquitto(&mut self) {
         for limits in self.limits_by_port.values_mut().chain([&mut self.limits]) {
             limits.like_mosquitto = true;
@@ -382,7 +380,6 @@ pub struct Restart {
 impl Limits {
     /// Whether the broker does this as mosquitto does, which needs `like_mosquitto`.
     #[inline]
-    #[doc(hidden)]
     pub fn has(&self, difference: Difference) -> bool {
         self.like_mosquitto && difference.is_in(self.mosquitto_version)
     }
@@ -390,7 +387,6 @@ impl Limits {
 
 impl Standby {
     /// The name of the cable between the machine with these options and the other one.
-    #[doc(hidden)]
     pub fn cable_between(&self, own: &str, other: &str) -> String {
         if self.is_standby { format!("{own}_to_{other}") } else { format!("{other}_to_{own}") }
     }

@@ -315,7 +315,6 @@ impl StoredState {
     }
 
     /// The queue of the backlog; none if that is empty.
-    #[doc(hidden)]
     pub fn backlog(&self) -> Option<&BTreeMap<u64, StoredDelivery>> {
         self.sessions.get(&ClientId::new(BACKLOG)).map(|session| &session.deliveries)
     }

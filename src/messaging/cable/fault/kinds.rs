@@ -155,7 +155,6 @@ impl FaultEffect for Repeat {
 pub struct Hold {
     /// Whether other packets than [those of messages](is_of_message) pass when it is their turn.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    #[doc(hidden)]
     pub only_messages: bool,
     /// How many packets may still leave: out, in.
     #[serde(skip)]
@@ -163,7 +162,6 @@ pub struct Hold {
 }
 
 /// Whether a packet is a PUBLISH or one of its acknowledgements, and not on a broker's own `$` topic.
-#[doc(hidden)]
 pub fn is_of_message(kind: PacketKind, topic: Option<&Topic>) -> bool {
     (PacketKind::PUBLISH..=PacketKind::PUBCOMP).contains(&kind)
         && !topic.is_some_and(Topic::is_dollar)
@@ -171,11 +169,9 @@ pub fn is_of_message(kind: PacketKind, topic: Option<&Topic>) -> bool {
 
 impl Hold {
     /// The hold of the Lab's *slow motion*, in which a client connects and subscribes by itself.
-    #[doc(hidden)]
     pub const SLOW_MOTION: Self = Self { only_messages: true, released: [0; 2] };
 
     /// Whether this packet passes only when it is released.
-    #[doc(hidden)]
     pub fn needs_release(self, kind: PacketKind, topic: Option<&Topic>) -> bool {
         if self.only_messages { is_of_message(kind, topic) } else { !kind.is_ping() }
     }

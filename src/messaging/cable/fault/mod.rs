@@ -42,13 +42,11 @@ macro_rules! kinds {
 
         /// An example of each kind, and what it does: for `help`, and for the manual.
         #[cfg(feature = "live")]
-        #[doc(hidden)]
         pub const FORMS: &[(&str, &str)] =
             &[$((concat!($name, " = ", $example), $meaning)),*];
 
         impl FaultKind {
             /// Whether it disturbs the cable until it is cleared, and not only single packets.
-            #[doc(hidden)]
             pub fn lasts(&self) -> bool {
                 match self {
                     $(Self::$kind(_) => $lasts,)*
@@ -117,7 +115,6 @@ kinds! {
 impl FaultKind {
     /// The longest time for which it delays a packet of this size, or the end of a connection. It is
     /// zero for a fault that holds packets until a command.
-    #[doc(hidden)]
     pub fn longest_delay(&self, packet_bytes: usize) -> Duration {
         Duration::from_millis(match self {
             Self::Delay(delay) => delay.ms.saturating_add(delay.jitter_ms),

@@ -141,7 +141,6 @@ impl Balancer {
     }
 
     /// Whether one of its tasks has ended by itself, which only happens after a defect.
-    #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         !self.server.is_running() || self.handles.iter().any(AbortHandle::is_finished)
     }

@@ -220,7 +220,6 @@ impl BrokerHandle {
     }
 
     /// What the broker retains, without `$` topics; none if a defect ended the broker.
-    #[doc(hidden)]
     pub async fn retained(&self) -> Option<BTreeMap<Topic, Bytes>> {
         let (answer, retained) = oneshot::channel();
         self.internal_sender.send(InternalEvent::Retained { answer });

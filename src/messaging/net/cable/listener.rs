@@ -174,7 +174,6 @@ impl CableListener {
 
     /// Starts as [`Self::listen`] does. A broker's public port, which many clients share, also has
     /// a switchboard to tell them apart.
-    #[doc(hidden)]
     pub fn listen_with(
         listener: TcpListener,
         translator: Option<Arc<Translator>>,

@@ -21,7 +21,6 @@ impl CableConnector {
     ///
     /// # Errors
     /// If the broker does not accept it.
-    #[doc(hidden)]
     pub async fn publish(
         &self,
         client_id: &str,

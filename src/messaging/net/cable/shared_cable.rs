@@ -137,13 +137,11 @@ impl SharedCable {
     }
 
     /// How far the newest connection has come. Its dialer sees only that the cable closes it.
-    #[doc(hidden)]
     pub fn contact(&self) -> Contact {
         self.0.contact.lock().1.clone()
     }
 
     /// How many connections have not reached their target.
-    #[doc(hidden)]
     pub fn failed_dials(&self) -> u64 {
         self.0.failed_dials.load(Ordering::Relaxed)
     }
@@ -159,7 +157,6 @@ impl SharedCable {
     }
 
     /// Notes the TLS settings of the bridge that dials through this cable.
-    #[doc(hidden)]
     pub fn set_bridge_tls(&self, tls: Option<Arc<BridgeTls>>) {
         *self.0.bridge_tls.lock() = tls;
     }
@@ -174,7 +171,6 @@ impl SharedCable {
     }
 
     /// Resets all connections, and refuses each CONNECT until the cable is mended.
-    #[doc(hidden)]
     pub fn refuse(&self) {
         self.0.refuses.store(true, Ordering::Release);
         self.apply(CableCommand::Reset);
@@ -196,7 +192,6 @@ impl SharedCable {
     }
 
     /// As [`Self::held`], with the time at which each packet came to the cable.
-    #[doc(hidden)]
     pub fn held_since(&self) -> BTreeMap<(u64, Direction), Vec<HeldPacket>> {
         self.0.held.lock().clone()
     }
@@ -207,7 +202,6 @@ impl SharedCable {
 
     /// How often somebody has tried to connect while the cable was cut or silent: in all, and at
     /// most in one second.
-    #[doc(hidden)]
     pub fn attempts(&self) -> FailedAttempts {
         let attempts = self.0.attempts.lock();
         FailedAttempts { count: attempts.count, most_per_second: attempts.most_per_second }

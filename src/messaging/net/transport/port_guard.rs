@@ -9,7 +9,6 @@ use std::net::{Shutdown, TcpListener};
 use socket2::SockRef;
 
 /// When this is dropped, all copies of its listener stop listening. That works only on Linux.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct PortGuard(TcpListener);
 

@@ -59,7 +59,6 @@ impl QueryClient {
     }
 
     /// As [`Self::connect`], with any CONNECT.
-    #[doc(hidden)]
     pub async fn open(address: impl ToSocketAddrs, connect: Connect) -> io::Result<Self> {
         let stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
@@ -88,12 +87,10 @@ impl QueryClient {
     }
 
     /// Queues a packet without waiting. The next [`Self::receive`] or [`Self::send`] writes it.
-    #[doc(hidden)]
     pub fn queue(&mut self, packet: &Packet) {
         codec::write(packet, self.level, &mut self.outgoing);
     }
 
-    #[doc(hidden)]
     pub fn queued_bytes(&self) -> usize {
         self.outgoing.len()
     }
@@ -120,7 +117,6 @@ impl QueryClient {
     }
 
     /// The next packet of the broker. Unlike [`Self::next`], this returns a refusing CONNACK, too.
-    #[doc(hidden)]
     pub async fn receive(&mut self) -> io::Result<Packet> {
         loop {
             clear_dup_of_qos0(&mut self.incoming);
@@ -143,7 +139,6 @@ impl QueryClient {
     }
 
     /// Sends DISCONNECT, and waits until the broker has closed the connection.
-    #[doc(hidden)]
     pub async fn disconnect(&mut self) {
         self.queue(&Packet::Disconnect(Notice::default()));
         while self.receive().await.is_ok() {}

@@ -57,7 +57,6 @@ pub const MAX_UNACKNOWLEDGED: usize = 1_000;
 impl ProgramState {
     /// Corrects the counts of a counter that sends HTTP requests. Its broker publishes for it, so a
     /// number is published only when its request has succeeded.
-    #[doc(hidden)]
     pub fn count_only_accepted_requests(&mut self) {
         let Some(accepted) = self.shown.number(ACKNOWLEDGED) else { return };
         for count in &mut self.shown.counts {
@@ -70,7 +69,6 @@ impl ProgramState {
     }
 
     /// Whether it is a counter that has stopped at its limit.
-    #[doc(hidden)]
     pub fn is_at_limit(&self) -> bool {
         let (_, last_event) = &self.shown.told;
         matches!(last_event, Some(Event::LimitReached { .. }))

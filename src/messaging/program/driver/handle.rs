@@ -30,7 +30,6 @@ pub struct Handle {
     pub(super) is_finished: Arc<AtomicBool>,
     pub(super) is_timer_held: Arc<AtomicBool>,
     /// Pauses the program's task. Meanwhile the connection stays open, and what the broker sends waits.
-    #[doc(hidden)]
     pub gate: FreezeGate,
     pub(super) task: JoinHandle<()>,
 }
@@ -60,7 +59,6 @@ impl Handle {
 
     /// Holds the program's timer, or releases it. While it is held, the program gets no
     /// [`Input::Time`], but all other inputs.
-    #[doc(hidden)]
     pub fn hold_timer(&self, is_held: bool) -> Result<(), CommandError> {
         self.is_timer_held.store(is_held, Ordering::Release);
         if is_held { Ok(()) } else { self.send(Command::Input(Input::Time)) }
@@ -72,19 +70,16 @@ impl Handle {
     }
 
     /// The state of the program, also after its end.
-    #[doc(hidden)]
     pub fn watch_state(&self) -> watch::Receiver<Arc<ProgramState>> {
         self.state.clone()
     }
 
     /// See [`Program::is_finished`](crate::program::Program::is_finished).
-    #[doc(hidden)]
     pub fn is_finished(&self) -> bool {
         self.is_finished.load(Ordering::Acquire)
     }
 
     /// Whether its task has ended without being asked to, which only happens after a defect.
-    #[doc(hidden)]
     pub fn has_ended(&self) -> bool {
         self.task.is_finished()
     }

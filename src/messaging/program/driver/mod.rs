@@ -14,7 +14,6 @@
 
 mod client;
 mod handle;
-#[doc(hidden)]
 pub mod http;
 mod outbox;
 mod session_client;
@@ -36,7 +35,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use self::client::{Client, ClientEvent};
-#[doc(hidden)]
 pub use self::client::{describe_io, describe_refusal};
 use self::handle::MAX_COMMANDS;
 pub use self::handle::{Command, CommandError, Handle};
@@ -66,7 +64,6 @@ pub enum Report {
 
 /// The MQTT client of a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum ClientKind {
     Rumqttc,
     /// For a program that must restore its state from rumqttd: see [`RetainedQuery::on_behalf_of`].
@@ -104,7 +101,6 @@ pub fn spawn(
 }
 
 /// As [`spawn`], with the keep-alive interval and the expiry of `session`.
-#[doc(hidden)]
 pub fn spawn_session(
     limits: Limits,
     program: Box<dyn Program>,

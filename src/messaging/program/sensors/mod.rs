@@ -11,17 +11,12 @@
 //! ```
 
 mod confirmation;
-#[doc(hidden)]
 pub mod handover;
-#[doc(hidden)]
 pub mod heartbeat;
 #[cfg(feature = "live")]
-#[doc(hidden)]
 pub mod lines;
 mod machine;
-#[doc(hidden)]
 pub mod payload;
-#[doc(hidden)]
 pub mod preset;
 mod queued;
 pub(super) mod read;
@@ -33,9 +28,7 @@ pub(super) mod values;
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;
-#[doc(hidden)]
 pub use read::describe_shown_on;
-#[doc(hidden)]
 pub use tile::TileReader;
 
 use std::sync::Arc;
@@ -199,14 +192,12 @@ pub struct SensorTopic {
 }
 
 impl SensorTopic {
-    #[doc(hidden)]
     pub fn has(&self, place: usize) -> bool {
         self.keys.iter().any(|(_, known)| *known == Some(place))
     }
 }
 
 impl Sensor {
-    #[doc(hidden)]
     pub fn is_own(&self) -> bool {
         self.of.is_none()
     }

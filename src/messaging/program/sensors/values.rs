@@ -28,7 +28,6 @@ impl Sensor {
 
     /// Its key in the lines of a script. `all` are the sensors of its program, of which those on
     /// different topics can have the same key.
-    #[doc(hidden)]
     pub fn key_in_lines(&self, all: &[Self]) -> String {
         let is_unique = all.iter().filter(|other| other.key == self.key).count() == 1;
         if is_unique { self.key.clone() } else { self.name.to_string() }
@@ -36,7 +35,6 @@ impl Sensor {
 
     /// Whether a contact at a pin can stand for it: it belongs to this program, does not change by
     /// itself, and has two values, of which one is OK.
-    #[doc(hidden)]
     pub fn fits_pin(&self) -> bool {
         if !self.is_own() || self.every.is_some() {
             return false;
@@ -51,7 +49,6 @@ impl Sensor {
     }
 
     /// Lets a window show a value.
-    #[doc(hidden)]
     pub fn show(&self, shown: &mut SensorState, value: &Value, origin: Origin, at: Duration) {
         shown.state = Some(self.is_ok(value));
         if value == super::payload::FAILED && !self.is_own() {
@@ -84,7 +81,6 @@ impl Sensor {
 
     /// Whether it can show these [words](SensorState::words). Those of an earlier state may be
     /// impossible after an edit of its values or its unit.
-    #[doc(hidden)]
     pub fn can_show(&self, words: &str) -> bool {
         match self.value_shown_as(words) {
             Some(_) if self.values == Values::Switch => true,

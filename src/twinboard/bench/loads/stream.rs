@@ -23,7 +23,7 @@ const PROBE_EVERY: Duration = Duration::from_millis(20);
 
 /// The number of clients, and their QoS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Shape {
+pub(crate) struct Shape {
     pub publishers: u16,
     pub subscribers: u16,
     pub qos: u8,

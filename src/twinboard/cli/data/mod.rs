@@ -12,6 +12,7 @@
 pub(super) mod drafts;
 pub(super) mod keeper;
 mod last_work;
+pub(super) mod old_folders;
 pub(crate) mod owner;
 pub(super) mod saved_boards;
 pub(super) mod saved_files;
@@ -36,7 +37,6 @@ use twinboard_messaging::os::private;
 use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
-use crate::compat;
 
 /// A data folder has at most this many characters of its system's name, so that the hash fits.
 const MAX_NAME: usize = 40;
@@ -91,16 +91,16 @@ impl DataRoot {
     /// which `folder` was read, it gets the new path.
     pub(super) fn find(&self, folder: &mut Folder, now: OffsetDateTime) -> Result<Data, DataError> {
         let _lock = self.lock()?;
-        compat::data_folders::migrate(self, folder, now)?;
+        old_folders::migrate(self, folder, now)?;
         if let Some(data) = self.data_around_draft(folder) {
             return Ok(data);
         }
         let Some(owner) = Owner::of(folder) else {
             return Ok(self.data_of_new_system(&exact_time(now)));
         };
-        compat::data_folders::adopt_shared_data(self, &owner, folder, now)?;
+        old_folders::adopt_shared_data(self, &owner, folder, now)?;
         let data = self.claim(&owner, now)?;
-        compat::data_folders::adopt_saved_edit(self, folder, &data, now)?;
+        old_folders::adopt_saved_edit(self, folder, &data, now)?;
         Ok(data)
     }
 
@@ -110,7 +110,7 @@ impl DataRoot {
         let Some(record) = Record::of(owner) else { return Ok(data) };
         if !self.is_by_name {
             self.follow_move(&record, &data, now)?;
-            compat::data_folders::adopt_by_name(self, owner, &data)?;
+            old_folders::adopt_by_name(self, owner, &data)?;
         }
         record.write(&data);
         Ok(data)
@@ -185,7 +185,7 @@ impl DataRoot {
 
     /// The drafts of all systems, the newest first.
     pub(super) fn drafts(&self) -> Vec<PathBuf> {
-        let all = self.all().chain([compat::data_folders::with_old_drafts(self)]);
+        let all = self.all().chain([old_folders::with_old_drafts(self)]);
         let mut drafts: Vec<_> = all.flat_map(|data| data.drafts()).collect();
         drafts.sort_by_cached_key(|path| last_change(path));
         drafts.reverse();

@@ -11,6 +11,7 @@
 //! | `/NAME/handout` | the lesson as a document, in the browser's language |
 
 mod site;
+mod unlisted_pages;
 
 use std::collections::BTreeMap;
 use std::fs;

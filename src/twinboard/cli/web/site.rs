@@ -20,9 +20,9 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::report::html::escape;
 use twinboard_messaging::text::{hex, visible, with_slashes};
 
+use super::unlisted_pages;
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
 use crate::cli::process::output::errln;
-use crate::compat;
 
 /// The compressed WebAssembly program, which the page unpacks itself, because a plain server
 /// compresses nothing. Some servers would unpack a file that ends with `.gz`.
@@ -74,7 +74,7 @@ fn read_page_list(output: &Path) -> anyhow::Result<PageList> {
     let file = output.join(PAGE_LIST);
     let list = match fs::read(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            return Ok(page_list(&compat::site_pages::find(output)));
+            return Ok(page_list(&unlisted_pages::find(output)));
         }
         read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
     };

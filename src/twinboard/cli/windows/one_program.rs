@@ -23,11 +23,11 @@ use twinboard_execution::world::live::{self, Options};
 use super::sensor_pipe::SensorPipe;
 use super::status_log::{StatusLog, TrustBySensor};
 use super::{Windows, quit, repaint_callbacks};
+use crate::cli::data::old_folders;
 use crate::cli::data::owner::Owner;
 use crate::cli::open;
 use crate::cli::process::output::errln;
 use crate::cli::process::signals;
-use crate::compat;
 use crate::gui::{self, DisplayError};
 
 pub(super) fn run(args: &Windows, name: &NodeName, offset: UtcOffset) -> anyhow::Result<ExitCode> {
@@ -131,7 +131,7 @@ fn open_system(args: &Windows, name: &NodeName) -> anyhow::Result<(System, Data)
     let owner = Owner { name: system.name.clone(), path, file: None };
     let root = args.scenario_args.data_root()?;
     let data = root.data_of(&owner);
-    compat::data_folders::adopt_by_name(&root, &owner, &data)?;
+    old_folders::adopt_by_name(&root, &owner, &data)?;
     Ok((system, data))
 }
 

@@ -35,7 +35,7 @@ const FRAME_WAIT: Duration = Duration::from_millis(35);
 
 /// How the windows open.
 #[derive(Default)]
-pub struct Options {
+pub(crate) struct Options {
     /// The scenario's name, for the Lab's title bar: "Twinboard - NAME".
     pub title: String,
     /// Whether the Lab starts as the only window.
@@ -50,21 +50,21 @@ pub struct Options {
     pub lesson: Option<Lesson>,
     /// The program whose window takes the place of the Lab. No other window opens then.
     pub only: Option<(NodeName, Window)>,
-    pub(crate) data_keeper: Option<Arc<dyn DataKeeper>>,
+    pub data_keeper: Option<Arc<dyn DataKeeper>>,
     /// The part of the plan for a class with whose hints the Lab begins.
-    pub(crate) part_of_plan: Option<PlanPart>,
+    pub part_of_plan: Option<PlanPart>,
 }
 
 /// Wakes the windows after a snapshot was sent. It is cheap, and any thread may have a clone.
 #[derive(Debug, Clone)]
-pub struct Waker {
+pub(crate) struct Waker {
     ctx: Context,
     feed: Arc<Feed>,
 }
 
 impl Waker {
     /// Lets the windows look for new snapshots.
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.feed.receive(&self.ctx);
         self.ctx.request_repaint_after_for(self.feed.delay_of_lab(), ViewportId::ROOT);
     }

@@ -22,7 +22,7 @@ mod monitors;
 #[cfg(not(target_arch = "wasm32"))]
 mod platform;
 #[cfg(not(target_arch = "wasm32"))]
-pub mod screen;
+pub(crate) mod screen;
 #[cfg(not(target_arch = "wasm32"))]
 pub(super) mod start;
 #[cfg(test)]

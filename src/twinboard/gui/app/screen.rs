@@ -15,7 +15,7 @@ const OPENGL_ADVICE: &str = if cfg!(target_os = "linux") {
 
 /// Why no window could be opened.
 #[derive(Debug, Error)]
-pub enum DisplayError {
+pub(crate) enum DisplayError {
     /// No environment variable names a display.
     #[error("there is no display: neither WAYLAND_DISPLAY nor DISPLAY is set")]
     NoDisplay,
@@ -49,7 +49,7 @@ impl DisplayError {
 ///
 /// # Errors
 /// [`DisplayError`].
-pub fn display_available() -> Result<(), DisplayError> {
+pub(crate) fn display_available() -> Result<(), DisplayError> {
     let needs_name = cfg!(all(unix, not(target_os = "macos")));
     if needs_name && !["WAYLAND_DISPLAY", "WAYLAND_SOCKET", "DISPLAY"].into_iter().any(is_set) {
         return Err(DisplayError::NoDisplay);

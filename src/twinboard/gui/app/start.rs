@@ -17,7 +17,7 @@ use crate::gui::widgets::button::Button;
 ///
 /// # Errors
 /// If there is no display, or this process had windows before.
-pub fn show_error(text: &str) -> Result<(), DisplayError> {
+pub(crate) fn show_error(text: &str) -> Result<(), DisplayError> {
     let text = text.to_owned();
     show(small_window(), move |ui| {
         ui.heading("Twinboard cannot start");

@@ -18,7 +18,7 @@ const DUAL_BOARD: &str = "dual-board";
 
 /// The scenarios that can be opened.
 #[derive(Clone)]
-pub struct Scenarios {
+pub(crate) struct Scenarios {
     /// Folders that were opened before, the last one first.
     pub recent: Vec<String>,
     /// Reads a scenario by its name or path, with its mistakes as an error.
@@ -39,7 +39,7 @@ pub struct Scenarios {
 
 /// What the user wants to open next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub(crate) struct Choice {
     /// The name of a built-in scenario, or the path of a folder.
     pub scenario: String,
     pub mode: Mode,
@@ -47,12 +47,12 @@ pub struct Choice {
     pub theme: ThemePreference,
     /// The engine of all boards, if the user has chosen one with the system.
     pub engine: Option<Engine>,
-    pub(crate) part_of_plan: Option<PlanPart>,
+    pub part_of_plan: Option<PlanPart>,
 }
 
 /// How something is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Mode {
+pub(crate) enum Mode {
     /// Real brokers on ports of this machine.
     #[default]
     Real,

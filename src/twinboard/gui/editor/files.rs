@@ -39,7 +39,7 @@ const NO_DISK: &str = "there is no disk here";
 
 /// The files of the scenario that runs, and the functions that save them.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub(crate) struct Source {
     /// The files as they run now.
     pub folder: Folder,
     /// The engines that replace those of the scenario.
@@ -55,7 +55,7 @@ pub struct Source {
 
 /// How files are written. By default, there is no disk.
 #[derive(Debug, Clone, Copy)]
-pub struct Disk {
+pub(crate) struct Disk {
     /// Writes all files to a new folder.
     pub save_as: fn(&Folder, &Path) -> Result<(), String>,
     /// Replaces the old text of a file by a new one.
@@ -79,7 +79,7 @@ impl Default for Disk {
 
 impl Source {
     /// Files that nothing can save.
-    pub fn new(folder: Folder, host: &str) -> Self {
+    pub(crate) fn new(folder: Folder, host: &str) -> Self {
         let engines = Vec::new();
         let disk = Disk::default();
         let draft = None;

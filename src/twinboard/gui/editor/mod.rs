@@ -42,7 +42,7 @@ use egui::Ui;
 
 use self::board::{BoardForm, add_bridge};
 use self::files::Message;
-pub use self::files::{Disk, Source};
+pub(crate) use self::files::{Disk, Source};
 pub(crate) use self::files::{Files, Step};
 pub(crate) use self::keeper::DataKeeper;
 use self::new_board::NewBoard;

@@ -3,7 +3,7 @@
 
 use std::assert_matches;
 
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use super::settings::pair;
 use super::{assert_backlog_arrives, assert_crosses, connect, mosquittos};

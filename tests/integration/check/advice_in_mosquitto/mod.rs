@@ -12,8 +12,8 @@ use std::path::Path;
 use std::process::Command;
 
 use serde::Deserialize;
-use twinboard::mqtt::QoS;
-use twinboard::mqtt::packet::ProtocolLevel;
+use twinboard_messaging::mqtt::QoS;
+use twinboard_messaging::mqtt::packet::ProtocolLevel;
 
 use crate::check::advice::USER;
 use crate::check::following_advice::reader::{self, Files};

@@ -4,7 +4,7 @@
 use std::net::TcpListener;
 use std::path::Path;
 
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use super::settings::{pair, replace, wait_for};
 use super::{assert_crosses, connect, mosquittos};

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use twinboard::mqtt::QoS;
+use twinboard_messaging::mqtt::QoS;
 
 use super::{assert_crosses, connect, mosquittos};
 use crate::check::advice::USER;

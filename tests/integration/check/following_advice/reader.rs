@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use twinboard::conf::mosquitto::is_bridge_option;
+use twinboard_configuration::conf::mosquitto::is_bridge_option;
 
 /// The lines of each file. They keep their numbers: a new line joins the one above it.
 pub type Files = BTreeMap<String, Vec<String>>;

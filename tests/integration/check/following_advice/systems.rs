@@ -1,7 +1,7 @@
 //! Makes random folders of config files: with bridges, TLS, public services, containers of several
 //! versions, shared and included files, and common mistakes.
 
-use twinboard::random::Random;
+use twinboard_messaging::random::Random;
 
 use crate::check::advice::USER;
 

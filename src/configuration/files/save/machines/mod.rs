@@ -158,7 +158,6 @@ impl Folder {
 
     /// The boards of the scenario; none if it has a mistake. A frame of the editor asks for them a dozen
     /// times, so the last answer is kept.
-    #[doc(hidden)]
     pub fn boards(&self) -> Vec<Board> {
         thread_local! {
             static LAST: RefCell<(String, Vec<Board>)> = RefCell::default();
@@ -178,7 +177,6 @@ impl Folder {
     }
 
     /// Chooses passwords and TLS for the machines, and makes the secrets that are missing.
-    #[doc(hidden)]
     pub fn secure(&mut self, mut security: Security) -> Result<(), String> {
         Arc::make_mut(&mut self.home).security = security.clone();
         let with_tls = self.read_machines().into_iter().filter(|machine| machine.gets_tls);
@@ -204,14 +202,12 @@ impl Folder {
     }
 
     /// All files that *Save as…* writes.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_machine_files(&self) -> Self {
         Self::of(&self.name, self.all_files().into_iter().chain(self.machine_files()).collect())
     }
 
     /// Whether passwords and TLS can be chosen: those of an original stay as they are.
-    #[doc(hidden)]
     pub fn has_new_brokers(&self) -> bool {
         self.read_machines()
             .iter()
@@ -228,7 +224,6 @@ impl Folder {
     }
 
     /// Whether [`Self::machine_confs`] has any file. This is quicker, because it makes none.
-    #[doc(hidden)]
     pub fn has_machine_confs(&self) -> bool {
         // An original keeps the names of its files.
         let has_conf = |original: &Original| {
@@ -242,19 +237,16 @@ impl Folder {
     }
 
     /// All files for the machines that `scenario.toml` names, and a README that says where they go.
-    #[doc(hidden)]
     pub fn machine_files(&self) -> BTreeMap<String, String> {
         self.files_of(|machine| machine.board.machine.is_some())
     }
 
     /// The files for all machines. A board that names no machine gets its [`default_address`].
-    #[doc(hidden)]
     pub fn all_machine_files(&self) -> BTreeMap<String, String> {
         self.files_of(|_| true)
     }
 
     /// The brokers of the real machines, as `check` would find them.
-    #[doc(hidden)]
     pub fn machine_project(&self) -> Project {
         let files = self.all_machine_files();
         let tree = Tree::in_memory(&files);
@@ -329,7 +321,6 @@ impl Folder {
 
     /// The user's own files with the user's changes, by their paths; none if a change has no place
     /// there.
-    #[doc(hidden)]
     pub fn changed_originals(&self) -> Option<BTreeMap<PathBuf, String>> {
         let machines = self.read_machines();
         let mut writer = Writer::new(&machines, &self.home.security);

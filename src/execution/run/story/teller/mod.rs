@@ -256,7 +256,7 @@ impl<'a> Teller<'a> {
                 let why = format!("It cannot use the payload: {reason}.");
                 self.add(caption.because(why).stops(Stop::Missed(program.to_string())), None);
             }
-            Event::Note(text) if !entry.event.is_fact() => {
+            Event::Note(text) => {
                 self.add(Caption::at("", Tone::Waits, text), None);
             }
             _ => {}

@@ -135,7 +135,6 @@ impl Ledger {
     }
 
     /// How many messages have an open item.
-    #[doc(hidden)]
     pub fn open_messages(&self) -> u32 {
         self.book.items.open().len().try_into().unwrap_or(u32::MAX)
     }
@@ -383,13 +382,11 @@ impl Ledger {
     }
 
     /// For tests: the number of messages that the account still holds.
-    #[doc(hidden)]
     pub fn messages_in_account(&self) -> usize {
         self.book.items.since(JourneyKey(0)).count()
     }
 
     /// For tests: each item that counts: its session, its content, and its cause unless it has arrived once.
-    #[doc(hidden)]
     pub fn items(
         &self,
     ) -> Vec<(SessionKey, super::session::Content, Option<crate::verdict::account::HopCause>)> {

@@ -45,7 +45,8 @@ impl Ledger {
             | Event::ConnectionEnded { .. }
             | Event::Cable { .. }
             | Event::EngineSays { .. }
-            | Event::Note(_) => false,
+            | Event::Note(_)
+            | Event::Fact(_) => false,
             _ => true,
         };
         if may_change_queues {
@@ -150,7 +151,6 @@ impl Ledger {
     }
 
     /// Tests also call it, to compare a reading with the full search.
-    #[doc(hidden)]
     pub fn wake_all_queues(&mut self) {
         self.messages.wake_all();
         self.wake_items(|_, _| true);

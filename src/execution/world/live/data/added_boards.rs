@@ -16,7 +16,6 @@ impl Data {
         self.state().join(".added-boards.json")
     }
 
-    #[doc(hidden)]
     pub fn added_boards(&self) -> BTreeSet<String> {
         json::read(&self.added_boards_file()).unwrap_or_default()
     }
@@ -31,7 +30,6 @@ impl Data {
         }
     }
 
-    #[doc(hidden)]
     pub fn forget_added_boards(&self) {
         if let Err(error) = fs::remove_file(self.added_boards_file())
             && error.kind() != ErrorKind::NotFound

@@ -12,7 +12,6 @@ const COPIES: &str = "unsaved-states";
 
 impl Data {
     /// The data folder in which a draft is kept.
-    #[doc(hidden)]
     pub fn around(draft: &Path) -> Self {
         Self::at(parent(parent(draft)).to_owned())
     }
@@ -22,13 +21,11 @@ impl Data {
         Self::around(draft).folder.join(COPIES).join(name(draft))
     }
 
-    #[doc(hidden)]
     pub fn has_copy_for(draft: &Path) -> bool {
         Self::copy_for(draft).is_dir()
     }
 
     /// Gives a draft a copy of the state, which no broker may use now. An older copy is archived.
-    #[doc(hidden)]
     pub fn copy_state_for(&self, draft: &Path, now: OffsetDateTime) -> Result<(), DataError> {
         let copy = self.complete_copy(&self.state())?;
         if Self::has_copy_for(draft) {
@@ -51,7 +48,6 @@ impl Data {
     }
 
     /// Makes the copy of a draft the state, and archives the present one.
-    #[doc(hidden)]
     pub fn take_state_of(&self, draft: &Path, now: OffsetDateTime) -> Result<(), DataError> {
         if Self::has_copy_for(draft) {
             self.restore_state(&Self::copy_for(draft), now)
@@ -73,7 +69,6 @@ impl Data {
     }
 
     /// Archives the copies whose drafts were discarded or saved.
-    #[doc(hidden)]
     pub fn archive_states_of_removed_drafts(&self, now: OffsetDateTime) -> Result<(), DataError> {
         let needed: Vec<_> = self.drafts().iter().map(|draft| Self::copy_for(draft)).collect();
         for copy in subfolders(&self.folder.join(COPIES)) {

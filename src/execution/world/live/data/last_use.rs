@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::System;
 use twinboard_configuration::system::sensor_keys::SensorKeys;
 
+use super::old_last_states;
 use super::{Data, json};
-use crate::compat;
 use crate::world::stored_data::StartNote;
 
 const FILE: &str = "last-use.json";
@@ -27,7 +27,7 @@ pub struct LastUse {
 impl LastUse {
     pub fn read(data: &Data) -> Self {
         json::read(&data.folder.join(FILE)).unwrap_or_else(|| Self {
-            engines: compat::last_states::last_engines(data),
+            engines: old_last_states::last_engines(data),
             ..Self::default()
         })
     }

@@ -23,11 +23,10 @@
 
 mod added_boards;
 mod draft_states;
-#[doc(hidden)]
 pub mod json;
-#[doc(hidden)]
 pub mod last_use;
 mod namesakes;
+pub(super) mod old_last_states;
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
@@ -86,12 +85,10 @@ impl Data {
         Ok(Self::named(&Self::root(root)?, scenario))
     }
 
-    #[doc(hidden)]
     pub fn named(root: &Path, name: &str) -> Self {
         Self::at(root.join(folder_name(name)))
     }
 
-    #[doc(hidden)]
     pub fn at(folder: PathBuf) -> Self {
         Self { folder }
     }
@@ -146,7 +143,6 @@ impl Data {
     }
 
     /// As [`Self::lock`], but it gives another process this long to release the folder.
-    #[doc(hidden)]
     pub fn lock_within(&self, timeout: Duration) -> Result<FolderLock, DataError> {
         let deadline = Instant::now() + timeout;
         while self.is_in_use() && Instant::now() < deadline {
@@ -156,7 +152,6 @@ impl Data {
     }
 
     /// Whether a process has locked the folder.
-    #[doc(hidden)]
     pub fn is_in_use(&self) -> bool {
         let Ok(file) = File::open(self.folder.join(LOCK_FILE)) else { return false };
         let probe = file.try_lock_shared().map(|()| FolderLock { file });
@@ -199,13 +194,11 @@ impl Data {
         self.state().join(".sensors.json")
     }
 
-    #[doc(hidden)]
     pub fn settings_file(&self) -> PathBuf {
         self.folder.join("windows.ron")
     }
 
     /// The folders of the drafts; the one that was changed last comes last.
-    #[doc(hidden)]
     pub fn drafts(&self) -> Vec<PathBuf> {
         let mut drafts = subfolders(&self.folder.join(DRAFT).with_file_name(""));
         drafts.retain(|path| draft_time(path).is_some());
@@ -214,13 +207,11 @@ impl Data {
     }
 
     /// The folder for a draft that begins now.
-    #[doc(hidden)]
     pub fn new_draft(&self, now: OffsetDateTime) -> PathBuf {
         self.folder.join(format!("{DRAFT} {}", exact_time(now)))
     }
 
     /// For tests: what a board's own broker has in its file. It must not run.
-    #[doc(hidden)]
     pub fn stored_state(&self, board: &HostName) -> twinboard_messaging::broker::StoredState {
         twinboard_messaging::store::Store::open(&self.store(board)).expect("the store opens").1
     }
@@ -247,7 +238,6 @@ impl Data {
 
     /// Gives the states of boards their new names, once for each pair of an old and a new name.
     /// Boards may swap names.
-    #[doc(hidden)]
     pub fn rename_boards(&self, names: &[(&str, &str)]) -> Result<(), DataError> {
         // This file lists the renames that are done. Each goes by a temporary name, to allow swaps.
         let list = self.folder.join("renamed");
@@ -305,7 +295,6 @@ impl Data {
     }
 
     /// Moves a state among the archives, and returns its new folder.
-    #[doc(hidden)]
     pub fn add_archive(&self, state: &Path, time: OffsetDateTime) -> Result<PathBuf, DataError> {
         let to = free_name(&self.folder.join("aside"), "", "", time);
         move_folder(state, &to)?;
@@ -342,7 +331,6 @@ impl Data {
     }
 
     /// Takes a copy of a state that no broker uses, and archives the present one.
-    #[doc(hidden)]
     pub fn copy_state_from(&self, from: &Path, now: OffsetDateTime) -> Result<(), DataError> {
         self.restore_state(&self.complete_copy(from)?, now)
     }
@@ -388,19 +376,16 @@ impl Data {
     }
 
     /// Whether a broker has stored anything.
-    #[doc(hidden)]
     pub fn has_state(&self) -> bool {
         !subfolders(&self.state()).is_empty()
     }
 
-    #[doc(hidden)]
     pub fn state(&self) -> PathBuf {
         self.folder.join("state")
     }
 }
 
 /// The folders in a folder, sorted by name. Empty if it cannot be read.
-#[doc(hidden)]
 pub fn subfolders(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let mut found: Vec<_> =
@@ -410,7 +395,6 @@ pub fn subfolders(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// When a file in or below this folder was last written.
-#[doc(hidden)]
 pub fn last_change(folder: &Path) -> Option<SystemTime> {
     let times = fs::read_dir(folder).ok()?.flatten().filter_map(|entry| {
         let metadata = entry.metadata().ok()?;
@@ -420,14 +404,12 @@ pub fn last_change(folder: &Path) -> Option<SystemTime> {
 }
 
 /// Moves a folder in one step, after making the folders above its new place.
-#[doc(hidden)]
 pub fn move_folder(from: &Path, to: &Path) -> Result<(), DataError> {
     let made = to.parent().map_or(Ok(()), private::create_folder);
     made.and_then(|()| fs::rename(from, to)).map_err(error("cannot move the data to", to))
 }
 
 /// The files keep their times, one of which is a store's [`NewestTime`](twinboard_messaging::store::NewestTime).
-#[doc(hidden)]
 pub fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
     private::create_folder(to)?;
     for entry in fs::read_dir(from)? {
@@ -447,7 +429,6 @@ pub fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// A time for the name of a folder that no other process chooses.
-#[doc(hidden)]
 pub fn exact_time(now: OffsetDateTime) -> String {
     let format = format_description!("[year]-[month]-[day] [hour].[minute].[second].[subsecond]");
     now.format(&format).expect("a date has all these parts")
@@ -466,7 +447,6 @@ fn is_device_name(name: &str) -> bool {
 }
 
 /// A free name that sorts by time.
-#[doc(hidden)]
 pub fn free_name(folder: &Path, prefix: &str, suffix: &str, now: OffsetDateTime) -> PathBuf {
     let format = format_description!("[year]-[month]-[day] [hour].[minute].[second]");
     let time = now.format(&format).expect("a date has all these parts");
@@ -478,7 +458,6 @@ pub fn free_name(folder: &Path, prefix: &str, suffix: &str, now: OffsetDateTime)
 }
 
 /// A function for `map_err` that adds what has failed, and the path.
-#[doc(hidden)]
 pub fn error<'a>(what: &'static str, path: &'a Path) -> impl Fn(io::Error) -> DataError + 'a {
     move |why| DataError { what, path: path.to_owned(), why, advice: "" }
 }

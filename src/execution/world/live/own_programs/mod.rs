@@ -89,7 +89,7 @@ impl World {
             Event::Packet(packet) => &packet.connection,
             Event::ConnectionEnded { connection, .. } => connection,
             event => {
-                if let Some(Fact::ClosedByClient { connection }) = event.fact() {
+                if let Some(&Fact::ClosedByClient { connection }) = event.fact() {
                     self.observe_closing(connection);
                 }
                 return;

@@ -70,8 +70,9 @@ impl RowFilter {
             | Event::Bridges(_)
             | Event::SameBrokers(_)
             | Event::AccessLists(_)
+            | Event::Fact(_)
             | Event::Broker { event: broker::Event::Committed { .. }, .. } => return false,
-            Event::Missed { .. } | Event::Fresh | Event::Note(_) => return !event.is_fact(),
+            Event::Missed { .. } | Event::Fresh | Event::Note(_) => return true,
             // Commands explain what happens to the packets after them.
             event if event.is_command() => return true,
             Event::Packet(packet) => !packet.outcome.arrived() || self.shows_kind(packet),
