@@ -35,7 +35,7 @@ mod tests;
 pub use crate::finding::{Finding, Severity};
 pub use checks::CHECKS;
 pub use routes::{Arrival, Route, routes, routes_of};
-pub use scenario::{check_partial, check_scenario, partial_system};
+pub use scenario::{check_scenario, partial_system};
 pub use system::{Client, Node, System};
 pub use {
     checks::Harm,

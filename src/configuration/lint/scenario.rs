@@ -46,11 +46,6 @@ pub fn check_scenario(opened: &CheckedScenario) -> Vec<Finding> {
     check_for_lab(&System::of_scenario(opened), Depth::Fixes).findings()
 }
 
-/// The findings for a scenario that may have mistakes.
-pub fn check_partial(partial: PartialScenario) -> Vec<Finding> {
-    check_for_lab(&partial_system(partial), Depth::Fixes).findings()
-}
-
 /// The findings for a scenario that is to run. The bugs of old versions of mosquitto are left to
 /// `check --losses`, and to the dialog that saves files for real machines.
 pub fn check_for_lab(system: &System, depth: Depth) -> Examined {

@@ -113,13 +113,6 @@ impl BridgeRules {
         self.way(direction).renaming.covering(&TopicSet::only(topic)).into_iter().min().copied()
     }
 
-    /// The rules with prefixes for some of these topics, in their order.
-    pub fn may_rename(&self, direction: Direction, topics: &TopicSet) -> Vec<&BridgeRule> {
-        let mut found = self.way(direction).renaming.overlapping(topics);
-        found.sort_unstable();
-        found.into_iter().map(|at| &self.0.all[*at]).collect()
-    }
-
     /// The first rule that forwards a topic, and the topic's name at the other end.
     pub fn forward(&self, direction: Direction, topic: &Topic) -> Option<(&BridgeRule, Topic)> {
         let first = self.matching(direction, topic).into_iter().next()?;

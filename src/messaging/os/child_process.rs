@@ -41,23 +41,12 @@ impl std::panic::UnwindSafe for BrokerProcess {}
 impl std::panic::RefUnwindSafe for BrokerProcess {}
 
 impl BrokerProcess {
-    /// Starts the process. It does not wait until the broker listens.
+    /// Starts the process. It does not wait until the broker listens. `stdio` makes its standard input
+    /// and output.
     ///
     /// # Errors
     /// If the operating system gives no process, or no thread to watch it.
     pub fn start(
-        name: &str,
-        command: &mut Command,
-        on_event: ProcessEventHandler,
-    ) -> io::Result<Self> {
-        Self::start_with(name, command, Stdio::null, on_event)
-    }
-
-    /// As [`Self::start`]. `stdio` makes the standard input and output of the process.
-    ///
-    /// # Errors
-    /// As [`Self::start`].
-    pub fn start_with(
         name: &str,
         command: &mut Command,
         stdio: fn() -> Stdio,

@@ -100,45 +100,6 @@ impl OtherFiles for Disk {
     }
 }
 
-/// Files on the disk that a config file names. The file may come from another machine, so they are
-/// looked for in its folder first: `/etc/mosquitto/certs/a.crt` may be `certs/a.crt` or `a.crt`
-/// there.
-#[derive(Debug, Clone)]
-pub struct Beside(pub PathBuf);
-
-impl Beside {
-    /// The longest tail of `path` that exists in the folder, or else `path` itself.
-    fn find(&self, path: &str) -> String {
-        let parts: Vec<_> = Path::new(path).iter().filter(|part| *part != "/").collect();
-        let ends =
-            (0..parts.len()).map(|from| self.0.join(parts[from..].iter().collect::<PathBuf>()));
-        let mut ends = ends.filter_map(|path| path.into_os_string().into_string().ok());
-        ends.find(|path| Path::new(path).exists()).unwrap_or_else(|| path.to_owned())
-    }
-}
-
-impl OtherFiles for Beside {
-    fn text(&self, path: &str) -> Result<String, String> {
-        Disk::default().text(&self.find(path))
-    }
-
-    fn names_in(&self, folder: &str) -> Result<Vec<String>, String> {
-        Disk::default().names_in(&self.find(folder))
-    }
-
-    fn check(&self, path: &str) -> Result<(), String> {
-        Disk::default().check(&self.find(path))
-    }
-
-    fn lossy_text(&self, path: &str) -> Option<String> {
-        Disk::default().lossy_text(&self.find(path))
-    }
-
-    fn shown(&self, path: &str) -> String {
-        self.find(path)
-    }
-}
-
 /// The files of a scenario, in memory by their names. Other files are looked for on the disk, if
 /// the scenario has a folder there or their path is absolute.
 pub(crate) struct ScenarioFiles<'a> {

@@ -61,7 +61,7 @@ pub(crate) use address::is_host;
 pub use cluster::{Discovery, GOSSIP_PORT};
 pub(crate) use document::Edit;
 pub use document::{Document, Entry};
-pub use include::{Beside, Disk, OtherFiles};
+pub use include::{Disk, OtherFiles};
 pub use line::Line;
 pub use line_numbers::LineNumbers;
 pub use log::LogOptions;
@@ -331,14 +331,6 @@ impl Config {
     /// the order of the lines.
     pub fn read(file: &str, text: &str, host: &str) -> (Self, Vec<Mistake>) {
         read_with(&Engine::Native, file, text, host, &Disk::default())
-    }
-
-    /// Like [`Self::read`], but looks in `folder` first for the files that the text names.
-    pub fn read_in(folder: &Path, file: &str, text: &str, host: &str) -> (Self, Vec<Mistake>) {
-        let others = Beside(folder.to_owned());
-        let (mut config, mistakes) = read_with(&Engine::Native, file, text, host, &others);
-        config.find_certificates(|path| others.shown(&path.to_string_lossy()).into());
-        (config, mistakes)
     }
 
     /// Reads and parses a `mosquitto.conf`, or the `.toml` file of a cluster node.

@@ -13,7 +13,7 @@ use toml::{Spanned, Value};
 use twinboard_messaging::broker::Address;
 use twinboard_messaging::mqtt::Topic;
 use twinboard_messaging::program::keys::parse_seconds;
-use twinboard_messaging::program::sensors::describe_shown_on;
+use twinboard_messaging::program::sensors::describe_shown;
 use twinboard_messaging::program::{KINDS, SensorName, Setup};
 
 use super::raw::{Entries, RawBoard, RawInlineStep, RawScenario, located};
@@ -203,7 +203,7 @@ impl ScenarioReader<'_> {
             .flat_map(|board| board.program.iter().map(|_| board.name.get_ref().clone()))
             .collect();
         let programs = raw.iter_mut().flat_map(|board| &mut board.program);
-        describe_shown_on(
+        describe_shown(
             &board_of_each_program,
             &mut programs.map(Spanned::get_mut).collect::<Vec<_>>(),
         );

@@ -256,17 +256,6 @@ fn read_scenario_files(folder: &Path) -> Result<BTreeMap<String, String>, Mistak
     Ok(files)
 }
 
-/// The conf files of the brokers in a folder, each with its path there.
-///
-/// # Errors
-/// When the folder cannot be read.
-pub fn conf_paths(folder: &Path) -> std::io::Result<BTreeMap<String, PathBuf>> {
-    let project = Project::read(&[folder], &Choices::default(), HOST)
-        .map_err(|why| std::io::Error::other(why.message))?;
-    let files = project.brokers.iter().filter(|broker| is_conf(&broker.path));
-    Ok(files.map(|broker| (broker.relative(), folder.join(broker.relative()))).collect())
-}
-
 /// Whether the path is that of a scenario's folder, or of its main file.
 pub fn is_scenario(path: &Path) -> bool {
     path.ends_with(SCENARIO_FILE)

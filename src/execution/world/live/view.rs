@@ -235,8 +235,27 @@ impl World {
         }
     }
 
-    /// The present state of the world. It also records how many reports were lost since the last.
+    /// The present state of the world, with a verdict that is renewed if that is due.
     pub(super) async fn snapshot(&mut self) -> Snapshot {
+        self.record_unreported().await;
+        let mut hosts = Vec::new();
+        for host in 0..self.hosts.len() {
+            hosts.push(self.host_info(host).await);
+        }
+        self.end_left_sessions(&hosts);
+        let now = self.clock.now();
+        let has_judged = self.judge_if_due(now);
+        let mut snapshot = self.view(&hosts, now);
+        if has_judged {
+            self.breaches = self.record.inspect(&snapshot);
+        }
+        snapshot.lab.breaches.clone_from(&self.breaches);
+        self.waits_for_step = !self.record.has_unjudged_entries() && waits_for_step(&snapshot);
+        snapshot
+    }
+
+    /// Records what no report tells: totals, lost reports, and brokers that have crashed.
+    async fn record_unreported(&mut self) {
         self.tell_bridge_states();
         self.follow_successors(self.clock.now());
         self.record_totals();
@@ -244,33 +263,34 @@ impl World {
         if lost > 0 {
             self.record_now(Event::Missed { packets: lost });
         }
-        let mut hosts = Vec::new();
-        for host in 0..self.hosts.len() {
-            hosts.push(self.host_info(host).await);
+        for index in self.system.indexes() {
+            self.check_broker(index).await;
         }
-        let now = self.clock.now();
-        // A new preliminary verdict is made at most every `JUDGE_EVERY`.
+    }
+
+    /// Makes a preliminary verdict, at most every [`JUDGE_EVERY`]. Returns whether it did.
+    fn judge_if_due(&mut self, now: Duration) -> bool {
         let is_due = self.record.is_verdict_stale() && now >= self.judge_again;
         if is_due {
             // On a busy machine, packets are reported later.
             self.record.judge(now.saturating_sub(REPORT_DELAY));
             self.judge_again = now + JUDGE_EVERY;
         }
+        is_due
+    }
+
+    /// A snapshot without the breaches that only an inspection of it shows.
+    fn view(&self, hosts: &[HostInfo], now: Duration) -> Snapshot {
         let journeys = self.record.ledger.journeys();
         let mut snapshot = Snapshot {
             epoch: self.epoch,
             data: self.data.folder().to_owned(),
             archived_states: self.archived_states.clone(),
-            ..self.record.snapshot(&self.system, now, &hosts, self.cable_views(), journeys)
+            ..self.record.snapshot(&self.system, now, hosts, self.cable_views(), journeys)
         };
         snapshot.lab.successors = self.successor_views().collect();
         snapshot.lab.offline_successors = self.offline_successors();
-        if is_due {
-            self.breaches = self.record.inspect(&snapshot);
-        }
-        snapshot.lab.breaches.clone_from(&self.breaches);
         snapshot.lab.live = Some(self.live_view());
-        self.waits_for_step = !self.record.has_unjudged_entries() && waits_for_step(&snapshot);
         snapshot
     }
 
@@ -306,10 +326,7 @@ impl World {
         HostInfo { power: host.power, disk, nodes }
     }
 
-    /// The state of a broker. On the way, it notices a crash, and ends sessions that nobody will
-    /// use.
     async fn broker_info(&mut self, index: NodeIndex) -> BrokerInfo {
-        self.check_broker(index).await;
         let (Role::Broker(settings), LiveNode::Broker(broker)) =
             (&self.system.node(index).role, &mut self.hosts[index.host].nodes[index.node])
         else {
@@ -324,7 +341,7 @@ impl World {
             let status = status.as_ref().unwrap_or(&Status::default()).clone();
             broker.counts = view::broker_counts(settings, &status);
         }
-        let info = BrokerInfo {
+        BrokerInfo {
             engine: if settings.has_journal() {
                 WITH_JOURNAL.to_owned()
             } else {
@@ -336,22 +353,22 @@ impl World {
             relays: broker.relays.statuses(),
             counts: broker.counts,
             port: broker.ports.address().port(),
-        };
-        if let Some(status) = &info.status {
-            self.end_left_sessions(index, status);
         }
-        info
     }
 
-    /// Ends the sessions that removed bridges and programs have left at a broker. Messages would
+    /// Ends the sessions that removed bridges and programs have left at the brokers. Messages would
     /// wait there for ever.
-    fn end_left_sessions(&mut self, broker: NodeIndex, status: &Status) {
-        for session in status.sessions.iter().filter(|session| !session.connected) {
-            let key = (self.system.node(broker).name.clone(), session.client.clone());
-            if let Some((_, client)) = self.left_sessions.take(&key)
-                && let Err(why) = self.send_to_broker(broker, Input::EndSession { client })
-            {
-                tracing::debug!(why, "the session of {} is left", session.client);
+    fn end_left_sessions(&mut self, hosts: &[HostInfo]) {
+        for index in self.system.indexes() {
+            let NodeInfo::Broker(broker) = &hosts[index.host].nodes[index.node] else { continue };
+            let sessions = broker.status.iter().flat_map(|status| &status.sessions);
+            for session in sessions.filter(|session| !session.connected) {
+                let key = (self.system.node(index).name.clone(), session.client.clone());
+                if let Some((_, client)) = self.left_sessions.take(&key)
+                    && let Err(why) = self.send_to_broker(index, Input::EndSession { client })
+                {
+                    tracing::debug!(why, "the session of {} is left", session.client);
+                }
             }
         }
     }

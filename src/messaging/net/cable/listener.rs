@@ -154,27 +154,17 @@ impl CableListener {
     /// When the system gives no port on loopback.
     pub fn start(cable: SharedCable, target: Target, observer: Observer) -> io::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        Self::listen(listener, None, cable, target, observer)
+        Self::listen(listener, None, None, cable, target, observer)
     }
 
     /// Starts with an open TCP listener, in the current tokio runtime. The translator is for
     /// clients with TLS or WebSocket: the cable gets plain MQTT.
     ///
+    /// A broker's public port, which many clients share, also has a switchboard to tell them apart.
+    ///
     /// # Errors
     /// When the listener cannot be used.
     pub fn listen(
-        listener: TcpListener,
-        translator: Option<Arc<Translator>>,
-        cable: SharedCable,
-        target: Target,
-        observer: Observer,
-    ) -> io::Result<Self> {
-        Self::listen_with(listener, translator, None, cable, target, observer)
-    }
-
-    /// Starts as [`Self::listen`] does. A broker's public port, which many clients share, also has
-    /// a switchboard to tell them apart.
-    pub fn listen_with(
         listener: TcpListener,
         translator: Option<Arc<Translator>>,
         switchboard: Option<Switchboard>,

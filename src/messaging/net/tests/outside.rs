@@ -489,7 +489,7 @@ async fn tls_ends_outside_of_cables() {
     let target = Target::Tls(remote, Arc::new(authority.client_tls()));
     let cable = SharedCable::default();
     let translator = translator(&tls);
-    let listener = CableListener::listen(any_port(), translator, cable, target, observer);
+    let listener = CableListener::listen(any_port(), translator, None, cable, target, observer);
     let listener = listener.expect("a listener that works");
     let mut client =
         tls_client(listener.address(), &authority.client_tls()).await.expect("trusted");

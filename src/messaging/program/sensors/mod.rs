@@ -28,7 +28,6 @@ pub(super) mod values;
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;
-pub use read::describe_shown_on;
 pub use tile::TileReader;
 
 use std::sync::Arc;

@@ -69,12 +69,8 @@ struct RawTopic {
 }
 
 /// Gives the sensors that boards show of others the unit, range and values that their own board has for them.
-pub fn describe_shown(programs: &mut [&mut Entries]) {
-    describe_shown_on(&[], programs);
-}
-
-/// As [`describe_shown`], with the name of each program's board. If several boards have such a sensor, `of` chooses.
-pub fn describe_shown_on(boards: &[String], programs: &mut [&mut Entries]) {
+/// `boards` has the name of each program's board. If several boards have such a sensor, `of` chooses.
+pub fn describe_shown(boards: &[String], programs: &mut [&mut Entries]) {
     const SAME: &[&str] = &["key", "unit", "range", "step", "values", "ok"];
     let originals = own_sensors_by_name(boards, programs);
     for sensor in programs.iter_mut().flat_map(|program| tables(program)) {

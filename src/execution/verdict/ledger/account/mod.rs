@@ -30,13 +30,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::items::SharedItems;
-use twinboard_configuration::system::{self, HostName, NodeName};
-use twinboard_messaging::broker::Event as BrokerEvent;
+use twinboard_configuration::system::{self, NodeName};
 use twinboard_messaging::broker::acl::Action;
-use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::broker::http::is_for_bridge;
-use twinboard_messaging::broker::reasons::Ending;
-use twinboard_messaging::mqtt::{ClientId, Filter, Topic};
+use twinboard_messaging::mqtt::{Filter, Topic};
 use twinboard_messaging::program::count::CountMessage;
 use twinboard_messaging::program::fence::INTERNAL_TOPICS;
 
@@ -46,12 +43,11 @@ use self::receipts::Arrival;
 use self::resting::Resting;
 use self::search::{Finding, Search};
 use self::subscribers::{Login, Subscribers};
-use super::message::RECENT;
 use super::{Ledger, MessageKey, SessionKey, Transit, is_brokers_own};
 use crate::trace::{Endpoint, Entry, Event, PacketEvent};
 use crate::verdict::LOST_AFTER;
 use crate::verdict::account::{Account, Outcome, SubscriberId, Uncounted};
-use crate::verdict::journey::{JourneyKey, Origin, Refusal};
+use crate::verdict::journey::{JourneyKey, Origin};
 
 /// The ledger's part for the account.
 #[derive(Debug, Clone, Default)]
@@ -176,42 +172,12 @@ impl Ledger {
                     self.board_left(node.as_str());
                 }
             }
-            Event::Broker { board, event: BrokerEvent::Disconnected { client, reason } } => {
-                let code = || Ending::parse(reason)?.refusal().map(Refusal::Code);
-                if let Some(reason) =
-                    DropReason::of_ending(reason).map(Refusal::Reported).or_else(code)
-                {
-                    self.note_refused_messages(board, client, reason);
-                }
-            }
-            Event::Broker { board, event: BrokerEvent::BridgeDown { bridge, reason } } => {
-                if let Some(reason) = DropReason::of_ending(reason)
-                    && let Some(facts) = self.bridges.named(bridge)
-                {
-                    let client = facts.local_key().client.clone();
-                    self.note_refused_messages(board, &client, Refusal::Reported(reason));
-                }
-            }
+            Event::Broker { board, event } => self.note_refusal_by_closing(board, event),
             Event::Power { board, on: false } => {
                 self.book.node_ends.insert(NodeName::new(board.as_str()), entry.at);
                 self.board_left(board.as_str());
             }
             _ => {}
-        }
-    }
-
-    fn note_refused_messages(&mut self, board: &HostName, client: &ClientId, reason: Refusal) {
-        let broker = self.broker_of(&Endpoint::Board(board.clone()));
-        let session = SessionKey { broker, client: client.clone() };
-        let client = self.assigned_ids.get(&session).unwrap_or(client);
-        let unanswered = self.messages.iter().rev().take(RECENT).filter(|message| {
-            !message.promised
-                && message.number.is_none()
-                && message.publisher.client == *client
-                && message.broker == session.broker
-        });
-        for message in unanswered {
-            self.journeys.note_refusal_by_closing(message.key, reason);
         }
     }
 

@@ -3,6 +3,7 @@
 
 pub(super) mod assigned_ids;
 pub(super) mod backlog;
+mod closing;
 mod cluster;
 
 use std::sync::Arc;
