@@ -219,6 +219,23 @@ fn a_client_is_refused_while_its_queue_is_incomplete() {
 }
 
 #[test]
+fn a_session_whose_parts_were_dropped_is_fetched_again() {
+    let mut nodes = with_offline_client("t");
+    nodes.publish(0, publish("t", "x", Q1, 1));
+    nodes.connect_later("a", 1, KEEP_SESSION);
+    let is_part = |(_, input): &(usize, Input)| {
+        let Input::Packet { packet: Packet::Publish(publish), .. } = input else { return false };
+        String::from_utf8_lossy(&publish.payload).contains(r#""part""#)
+    };
+    while !nodes.waiting.iter().any(is_part) {
+        assert!(nodes.step(), "no part was sent");
+    }
+    nodes.waiting.retain(|waiting| !is_part(waiting));
+    nodes.wait(secs(1));
+    nodes.expect("a", &["x"]);
+}
+
+#[test]
 fn a_client_cannot_end_the_session_of_another_one_with_a_notice() {
     let mut nodes = with_offline_client("t");
     nodes.publish(1, publish("$cluster/connected", "9999999999999999 a", Q0, 0));
