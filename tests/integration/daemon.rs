@@ -67,6 +67,16 @@ impl Drop for Daemon {
     }
 }
 
+#[test]
+fn the_log_says_that_a_store_of_mosquitto_is_not_read() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let store = folder.path().join("mosquitto.db");
+    std::fs::write(&store, "of mosquitto").expect("a file");
+    let options = format!("persistence true\npersistence_location {}", folder.path().display());
+    Daemon::start(folder.path(), &options).wait_for_log("mosquitto.db is not read");
+    assert_eq!(std::fs::read_to_string(store).expect("a file"), "of mosquitto");
+}
+
 fn write_conf(folder: &Path, options: &str) {
     let log = folder.join("log");
     let text = format!("log_dest file {}\n{options}\n", log.display());

@@ -112,6 +112,14 @@ fn open_store(conf: &Config, log: &mut Log) -> anyhow::Result<Persistence> {
     net::adopt_copy(&conf.settings, &mut store, &mut stored_state)
         .with_context(|| path.display().to_string())?;
     log.line(LogType::Notice, &format!("the state is kept in {}", path.display()));
+    let named = named_store(conf);
+    if named != path && named.exists() {
+        let text = format!(
+            "{} is not read: its messages and sessions are not taken over",
+            named.display()
+        );
+        log.line(LogType::Warning, &text);
+    }
     let newest_time = Some(store.newest_time()?);
     Ok(Persistence { stored_state, store: Some(net::sqlite_store(store, "broker")), newest_time })
 }
@@ -379,9 +387,13 @@ fn open_listeners(
 /// The path of mosquitto's own persistence file with another ending, because neither broker can
 /// read the other's file.
 fn store_path(conf: &Config) -> PathBuf {
-    let folder = conf.persistence_location.clone().unwrap_or_default();
-    let path = folder.join(&conf.persistence_file);
+    let path = named_store(conf);
     // A store that `standby` has set aside is in Twinboard's format, so it keeps its name.
     let is_copy = path.extension().is_some_and(|end| end.to_string_lossy().starts_with("aside"));
     if is_copy { path } else { path.with_extension("sqlite3") }
+}
+
+/// The file in which mosquitto would save.
+fn named_store(conf: &Config) -> PathBuf {
+    conf.persistence_location.clone().unwrap_or_default().join(&conf.persistence_file)
 }

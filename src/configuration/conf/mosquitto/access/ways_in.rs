@@ -158,7 +158,8 @@ fn unstated_split(conf: &Config) -> Found {
     let help = "add one of two lines at both machines. With `without_standby refuse`, the primary \
                 refuses clients until its standby is back, and no acknowledged message is lost. With \
                 `without_standby alone`, it goes on; if only the link between the machines is cut, \
-                both serve clients, and the messages that one of them acknowledges meanwhile are lost";
+                or if each of them runs for a while without the other, the messages that one of them \
+                acknowledges meanwhile are lost";
     Some((line_of(conf, &standby::ROLES)?, Mistake::new(what).with_help(help)))
 }
 
