@@ -45,8 +45,9 @@ fn run_with_empty_page(folder: &Path, arguments: &str) -> String {
 }
 
 fn run_program(program: &Path, folder: &Path, arguments: &str) -> String {
-    let output =
-        Command::new(program).current_dir(folder).args(arguments.split_whitespace()).output();
+    let mut command = Command::new(program);
+    command.env("INHERITED", format!("{MARK}Inherited"));
+    let output = command.current_dir(folder).args(arguments.split_whitespace()).output();
     let output = output.expect("twinboard starts");
     format!(
         "{}{}",
@@ -317,6 +318,10 @@ fn no_export_has_a_planted_secret() {
         ("trace out/run.json.jsonl --verdict", "kept"),
         ("trace out/run.json.jsonl --pcapng out/again.pcapng", NOTICE),
         ("web --output out/site mine stack", NOTICE),
+        (
+            "run mine --data data --engine edge=mosquitto --show-conf edge",
+            "remote_username redacted-",
+        ),
         ("check mine stack", "redacted-"),
         ("check mine stack --format json", "redacted-"),
         ("check mine --topic telemetry", "redacted-"),
@@ -379,14 +384,14 @@ fn an_argument_stays_in_a_report_if_it_is_a_topic() {
 
 #[cfg(unix)]
 #[test]
-fn no_report_has_a_value_from_the_env_file_that_a_program_has_printed() {
+fn no_report_has_a_value_from_the_environment_that_a_program_has_printed() {
     let folder = tempfile::tempdir().expect("a folder");
     let own = folder.path().join("own");
     fs::create_dir(&own).expect("a folder");
     let scenario = "title = 'Own'\n[[board]]\nname = 'a'\nconf = 'a.conf'\n\
                     program = [{ name = 'p', kind = 'command', command = ['sh', 'a.sh'] }]\n\
                     [[step]]\nwait = 1";
-    let script = ". \"$(dirname \"$0\")/.env\"; echo \"error: ann/$PASSWORD is refused\"; exit 1";
+    let script = ". \"$(dirname \"$0\")/.env\"; echo \"error: ann/$PASSWORD and $INHERITED in $PWD\"; exit 1";
     for (name, text) in [
         ("scenario.toml", scenario),
         ("a.conf", "listener 1883 127.0.0.1\nallow_anonymous true"),
@@ -401,7 +406,7 @@ fn no_report_has_a_value_from_the_env_file_that_a_program_has_printed() {
     ] {
         let printed = run(folder.path(), command);
         let report = fs::read_to_string(folder.path().join("report")).expect(&printed);
-        assert!(report.contains("ann/redacted-1 is refused"), "{command}: {report}");
+        assert!(report.contains("ann/redacted-1 and redacted-2 in /"), "{command}: {report}");
         assert_has_no_secret(command, report.as_bytes());
     }
 }

@@ -21,6 +21,10 @@ impl System {
                 secrets.command(&command.words);
             }
         }
+        #[cfg(feature = "live")]
+        if self.commands().next().is_some() {
+            secrets.add_environment();
+        }
         for line in self.steps.iter().filter_map(|step| step.action.console_line()) {
             secrets.console_line(line);
         }

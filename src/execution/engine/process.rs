@@ -61,12 +61,8 @@ impl Process {
         let mut command =
             die_with_parent::command(options.own_executable, options.program, &options.arguments);
         command.current_dir(options.folder).env("RUST_LOG", LOG_FILTER);
-        let process = BrokerProcess::start_with(
-            options.engine,
-            &mut command,
-            options.stdio,
-            options.on_event,
-        );
+        let process =
+            BrokerProcess::start(options.engine, &mut command, options.stdio, options.on_event);
         let mut process =
             Self(process.map_err(io_error(format!("{} does not start", options.engine)))?);
         process.wait_until_listening(&options.addresses).await?;

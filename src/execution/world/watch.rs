@@ -106,7 +106,8 @@ impl WatchedBrokers {
                 twinboard_messaging::net::bind(*local_address).map_err(io::Error::other)?;
             let cable = SharedCable::default();
             let target = Target::Host(address.clone());
-            let listener = CableListener::listen(listener, None, cable.clone(), target, observer)?;
+            let listener =
+                CableListener::listen(listener, None, None, cable.clone(), target, observer)?;
             brokers.push(WatchedBroker { name, cable, listener, cable_ends, has_answered: false });
         }
         drop(runtime_guard);

@@ -4,7 +4,7 @@
 use std::io::Read;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -52,9 +52,9 @@ impl Process {
                 counter.fetch_add(1, Ordering::Relaxed);
             }
         });
-        let broker = BrokerProcess::start(spec.name, &mut command, on_event).map_err(|error| {
-            LoadError::Start(format!("cannot start {}: {error}", spec.program.display()))
-        })?;
+        let broker = BrokerProcess::start(spec.name, &mut command, Stdio::null, on_event).map_err(
+            |error| LoadError::Start(format!("cannot start {}: {error}", spec.program.display())),
+        )?;
         Ok(Self { broker, bridges_up, address: spec.address })
     }
 

@@ -54,7 +54,8 @@ pub(crate) fn run(args: &Cable) -> anyhow::Result<ExitCode> {
             (None, Some(address)) => Target::Addr(address),
             (None, None) => Target::Nowhere,
         };
-        let cable = CableListener::listen(listener, None, SharedCable::default(), target, observer);
+        let cable =
+            CableListener::listen(listener, None, None, SharedCable::default(), target, observer);
         let cable = cable.context("the cable cannot listen")?;
         std::future::pending::<()>().await;
         cable.stop().await;

@@ -178,6 +178,7 @@ impl Run {
         let folder = data.engine(&host.name, "mosquitto");
         let root = mosquitto::is_root();
         let replacements = Replacements { ports: &ports, bridges: &bridges, folder: &folder, root };
-        Ok(without_passwords(&derive_conf(&board.conf.text, &replacements)))
+        let conf = without_passwords(&derive_conf(&board.conf.text, &replacements));
+        Ok(system.secrets().hide_in_report(&conf))
     }
 }

@@ -102,10 +102,26 @@ impl Secrets {
         for word in words.chain([value]) {
             let is_flag = word.starts_with("--");
             if !is_flag {
-                self.unlisted_words.insert(word.to_owned());
-                self.spellings.add(word);
+                self.add_unlisted_word(word);
             }
         }
+    }
+
+    /// Adds the environment that a user's program inherits. A value that leads to a file or a folder
+    /// is no secret. The others count only as a whole: one may be a text with any words in it.
+    #[cfg(feature = "live")]
+    pub(crate) fn add_environment(&mut self) {
+        for (_, value) in std::env::vars_os() {
+            let first_path = std::env::split_paths(&value).next();
+            if !first_path.is_some_and(|path| path.is_absolute() && path.exists()) {
+                self.add_unlisted_word(&value.to_string_lossy());
+            }
+        }
+    }
+
+    fn add_unlisted_word(&mut self, word: &str) {
+        self.unlisted_words.insert(word.to_owned());
+        self.spellings.add(word);
     }
 
     pub(crate) fn add_id_prefix(&mut self, prefix: &str) {

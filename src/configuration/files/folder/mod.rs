@@ -27,9 +27,9 @@ use crate::files::discover::{Project, UnclearAddress, add_env_file_to};
 use crate::files::localize;
 
 pub use self::open::{CheckedScenario, PartialScenario};
+pub use self::read::DRAFT;
 pub use self::read::draft_time;
 pub use self::read::is_scenario;
-pub use self::read::{DRAFT, conf_paths};
 use crate::conf::scenario::SCENARIO_FILE;
 
 /// The texts of a scenario's files.

@@ -227,8 +227,14 @@ impl DialledCable {
             }
             let cable = self.named.cable.clone();
             let observer = observers.observer(ends);
-            *listener =
-                CableListener::listen(socket, translator, cable, net::Target::Nowhere, observer)?;
+            *listener = CableListener::listen(
+                socket,
+                translator,
+                None,
+                cable,
+                net::Target::Nowhere,
+                observer,
+            )?;
         }
         Ok(())
     }
@@ -263,6 +269,7 @@ impl DialledCable {
         CableListener::listen(
             socket,
             self.translators.get(&index).cloned(),
+            None,
             self.named.cable.clone(),
             net::Target::Nowhere,
             observer,
@@ -397,7 +404,7 @@ impl FrontCable {
         let Entrance { translator, target, acl_port } = self.entrances[index].clone();
         let ends = &Arc::new(CableEnds { acl_port, ..CableEnds::clone(&self.named.cable_ends) });
         let switchboard = observers.switchboard(ends.cable.as_str());
-        CableListener::listen_with(
+        CableListener::listen(
             socket,
             translator,
             Some(switchboard),

@@ -322,9 +322,15 @@ async fn the_status_can_be_followed_and_stop_frees_the_port() {
     let cable = SharedCable::default();
     let address = free_address();
     let socket = bind(address).expect("a port");
-    let listener =
-        CableListener::listen(socket, None, cable.clone(), Target::Nowhere, Observer::disabled())
-            .expect("a listener");
+    let listener = CableListener::listen(
+        socket,
+        None,
+        None,
+        cable.clone(),
+        Target::Nowhere,
+        Observer::disabled(),
+    )
+    .expect("a listener");
     let mut status = cable.watch();
     cable.apply(CableCommand::cut_silently());
     soon(status.changed()).await.expect("the cable exists");
