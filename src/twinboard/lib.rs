@@ -72,6 +72,10 @@
 mod bench;
 #[cfg(feature = "live")]
 mod cli;
+#[cfg_attr(
+    not(feature = "live"),
+    expect(dead_code, unused_imports, reason = "only the commands open windows on a desktop")
+)]
 mod gui;
 #[cfg(test)]
 #[path = "../../tests/testing/mod.rs"]
@@ -170,8 +174,10 @@ pub mod verdict {
 
 /// Runs a system.
 pub mod world {
+    #[cfg(feature = "live")]
+    pub use twinboard_execution::world::RunningWorld;
+    pub use twinboard_execution::world::Snapshot;
     pub use twinboard_execution::world::request::Request;
-    pub use twinboard_execution::world::{RunningWorld, Snapshot};
 
     /// In real time, with sockets and disks.
     #[cfg(feature = "live")]

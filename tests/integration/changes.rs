@@ -9,6 +9,7 @@ use crate::common::live;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{CableName, Command, NodeName, System};
 use twinboard_execution::trace::Event;
+use twinboard_execution::trace::fact::Fact;
 use twinboard_execution::world::snapshot::{BridgeState, RunState};
 use twinboard_execution::world::{RunningWorld, Snapshot, sim};
 use twinboard_messaging::cable::CableCommand;
@@ -237,10 +238,10 @@ fn expired_waits(replacements: &[(&str, &str)]) -> Vec<String> {
     world.execute(change_to(system(replacements)));
     let mut facts = Vec::new();
     for entry in world.snapshot().entries.iter() {
-        if let Event::Note(text) = &entry.event
-            && text.contains("edit_wait_expired")
+        if let Event::Fact(fact) = &entry.event
+            && let Fact::EditWaitExpired { awaited, timeout_ms } = &**fact
         {
-            facts.push(text.clone());
+            facts.push(format!("{awaited:?} after {timeout_ms} ms"));
         }
     }
     facts
@@ -253,8 +254,7 @@ fn an_edit_records_a_wait_only_if_it_expires() {
 
     let refuses_bridge = ("allow_anonymous true", "allow_anonymous false");
     let facts = expired_waits(&[without_disk, refuses_bridge]);
-    let of_bridge = r#"$fact {"edit_wait_expired":{"awaited":"bridges","timeout_ms":7000}}"#;
-    assert_eq!(facts.first().map(String::as_str), Some(of_bridge));
+    assert_eq!(facts.first().map(String::as_str), Some("Bridges after 7000 ms"));
 }
 
 #[test]

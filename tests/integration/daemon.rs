@@ -108,10 +108,11 @@ fn sighup_reloads_the_conf_and_only_sigterm_ends_the_broker() {
     // Log rotation, and a new limit.
     let log = folder.path().join("log");
     std::fs::rename(&log, folder.path().join("log.1")).expect("renamed");
-    write_conf(folder.path(), "global_max_clients 1\npersistence true");
+    write_conf(folder.path(), "global_max_clients 1\npersistence true\nwork_ms 5");
     daemon.signal("-HUP");
     daemon.wait_for_log("the configuration was read again");
     daemon.wait_for_log("`persistence` needs a restart");
+    daemon.wait_for_log("`work_ms` needs a restart");
     Client::new("b", true).connect(address).expect_err("one client is allowed");
     daemon.wait_for_log("refused b: global_max_clients is reached (from 127.0.0.1:");
 

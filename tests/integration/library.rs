@@ -8,6 +8,7 @@ use twinboard::conf::Folder;
 use twinboard::lint;
 use twinboard::mqtt::{Filter, Topic};
 use twinboard::run::spec::RunSpec;
+use twinboard::system::Command;
 use twinboard::world::sim::World;
 
 #[test]
@@ -17,6 +18,7 @@ fn a_program_can_simulate_a_scenario_and_check_config_files() {
     let mut world = World::new(Arc::new(system), 1).expect("a world");
     world.run_until(Duration::from_secs(5));
     assert!(!world.take_entries().is_empty() && world.found_loop().is_none());
+    world.execute(Command::Judge);
     assert!(world.verdict().counts.published > 0);
     assert_eq!(world.program_states().count(), 3);
 

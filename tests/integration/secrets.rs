@@ -318,10 +318,6 @@ fn no_export_has_a_planted_secret() {
         ("trace out/run.json.jsonl --verdict", "kept"),
         ("trace out/run.json.jsonl --pcapng out/again.pcapng", NOTICE),
         ("web --output out/site mine stack", NOTICE),
-        (
-            "run mine --data data --engine edge=mosquitto --show-conf edge",
-            "remote_username redacted-",
-        ),
         ("check mine stack", "redacted-"),
         ("check mine stack --format json", "redacted-"),
         ("check mine --topic telemetry", "redacted-"),
@@ -334,6 +330,8 @@ fn no_export_has_a_planted_secret() {
             assert_has_no_secret(command, printed.as_bytes());
         }
     }
+    let conf = run(root, "run mine --data data --engine edge=mosquitto --show-conf edge");
+    assert!(conf.contains("remote_username redacted-") && !conf.contains("PlantedToken"), "{conf}");
     assert_files_have_no_secret(&root.join("out"));
     let read = |name: &str| unpacked(&fs::read(root.join("out").join(name)).expect("a file"));
     assert!(read("site/mine/index.html").contains("# twinboard: allow open-listener"));

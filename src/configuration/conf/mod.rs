@@ -8,7 +8,7 @@
 //! ```
 //!
 //! This module depends on the broker's settings and the types of MQTT, and not on the modules that
-//! use it: names of boards, programs and bridges are plain strings here. A [`Folder`] has all files
+//! use it: names of boards, programs and bridges are plain strings here. A `Folder` has all files
 //! of one system.
 
 pub mod advice;

@@ -63,7 +63,7 @@ pub enum Event {
     Missed { packets: u64 },
     /// Text for people: an error, or a step of a script.
     Note(String),
-    /// A trace file has it as a note: see [`Fact::write`].
+    /// A trace file has it as a note that begins with `$fact `.
     #[serde(rename = "note", serialize_with = "Fact::write", skip_deserializing)]
     Fact(Box<Fact>),
 }

@@ -30,7 +30,6 @@ use super::snapshot::{
     BridgeState, BridgeView, BrokerCounts, BrokerView, CableState, CableView, HostView, NodeView,
     ProgramView, RunState, SessionView,
 };
-use crate::run::spec::digests::earlier_files;
 use crate::trace::{Endpoint, Entry, EntryLog, Event};
 
 /// The system of a built-in scenario.
@@ -42,7 +41,15 @@ pub fn builtin_system(name: &str) -> Arc<System> {
 
 /// The files of a primary and a backup that do not compute. Their worker does, on the topic `jobs`.
 pub fn pair_with_slow_worker() -> Folder {
-    earlier_files("primary-backup", None).expect("the files of a release")
+    let mut folder = Folder::builtin("primary-backup").expect("a built-in scenario");
+    for (name, text) in [
+        ("primary.conf", include_str!("../run/spec/earlier/primary-backup/primary.conf")),
+        ("backup.conf", include_str!("../run/spec/earlier/primary-backup/backup.conf")),
+        ("scenario.toml", include_str!("../run/spec/earlier/primary-backup/scenario.toml")),
+    ] {
+        folder.files.insert(name.to_owned(), text.to_owned());
+    }
+    folder
 }
 
 /// A snapshot of the dual board in which all nodes run, and sensor 2 is KO. Times count from noon

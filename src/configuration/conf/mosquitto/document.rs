@@ -6,10 +6,10 @@
 
 use std::fmt;
 
+use super::Origins;
 use super::line::Line;
 use super::options::{self, ConfOption, Section};
 use super::order::Sections;
-use super::origins::Origins;
 use crate::conf::advice::allow::ALLOW;
 use crate::conf::characters::MARK;
 

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
+use super::Origins;
 use super::line::Line;
-use super::origins::Origins;
 use super::value::{Kind, surplus_text_remark};
 use crate::conf::advice::allow::{AllowedLine, allowed_lines};
 use crate::conf::characters::{MARK, first_odd};

@@ -283,7 +283,7 @@ impl Scenario {
     /// Reads the text of a file; `file` is its name in messages.
     ///
     /// # Errors
-    /// The mistakes in the text; a syntax error is reported alone. [`super::Folder::open`] checks
+    /// The mistakes in the text; a syntax error is reported alone. `Folder::open` checks
     /// whether config files and bridges exist.
     pub fn parse(file: &str, text: &str) -> Result<Self, ConfError> {
         read::scenario(file, text)
@@ -297,7 +297,7 @@ impl Scenario {
     }
 
     /// Reads a step that a user enters in one line: `cut = "x"`. Several keys are separated by
-    /// commas. [`super::CheckedScenario::step`] checks whether bridges and cables exist.
+    /// commas. `CheckedScenario::step` checks whether bridges and cables exist.
     ///
     /// # Errors
     /// The mistakes in the text.

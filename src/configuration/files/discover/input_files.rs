@@ -8,8 +8,8 @@ use twinboard_messaging::text::with_slashes;
 
 use super::Found;
 use super::store::is_in_installation;
+use crate::conf::mosquitto::context::outside::Outside;
 use crate::conf::mosquitto::named_files::{names_secret_file, names_tls_file};
-use crate::conf::mosquitto::outside::Outside;
 use crate::conf::mosquitto::value::{Content, Kind};
 use crate::conf::mosquitto::{Document, Entry};
 use crate::conf::paths::clean;

@@ -8,6 +8,7 @@ use twinboard_messaging::mqtt::{BridgeRule, Direction, Message, QoS, Topic};
 
 use super::*;
 use crate::report::fixtures;
+use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::judge;
 use crate::verdict::ledger::Ledger;
@@ -43,6 +44,21 @@ fn check_round_trip(entries: &[Arc<Entry>]) {
 #[test]
 fn every_kind_of_event_comes_back() {
     check_round_trip(&fixtures::every_event());
+}
+
+#[test]
+fn a_fact_is_written_as_a_note_even_if_only_a_later_version_knows_it() {
+    for (note, event) in [
+        (r#"$fact {"clock_jumped":{"ahead_ms":5}}"#, Fact::ClockJumped { ahead_ms: 5 }.into()),
+        (r#"$fact {"later":1}"#, Fact::Unknown(r#"{"later":1}"#.to_owned()).into()),
+        ("a fact", Event::Note("a fact".to_owned())),
+    ] {
+        let line =
+            serde_json::json!({ "number": 1, "at": { "secs": 0, "nanos": 0 }, "note": note });
+        let entry: Entry = serde_json::from_str(&line.to_string()).expect("an entry");
+        assert_eq!(entry.event, event);
+        assert_eq!(serde_json::to_value(&entry).expect("JSON"), line);
+    }
 }
 
 #[test]

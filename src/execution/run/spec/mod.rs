@@ -11,7 +11,7 @@
 //! with its files, so the run can be repeated on another machine. Secrets are removed from them.
 
 mod cluster_runs;
-pub(crate) mod digests;
+mod digests;
 mod edits;
 mod placeholders;
 mod text;

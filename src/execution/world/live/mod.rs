@@ -133,7 +133,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The ports of the config files, no listeners, and no consent to commands.
+    /// The ports of the config files, no callbacks, and no consent to commands.
     pub fn new(data: Data, program_path: PathBuf, offset: UtcOffset) -> Self {
         Self {
             data,

@@ -91,7 +91,7 @@ impl Tile<'_> {
             && self.truth.name == *sensor
     }
 
-    /// As [`Snapshot::offline_device`].
+    /// As `Snapshot::offline_device`.
     pub fn offline_device<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Client> {
         let Owner::Device(reading) = self.owner else { return None };
         snapshot.offline_device(reading)

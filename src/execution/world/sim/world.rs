@@ -271,7 +271,7 @@ impl World {
         &self.sim.record.as_ref().expect("a world records from its start").record
     }
 
-    /// See [`Ledger::skip_account`].
+    /// See `Ledger::skip_account`.
     pub fn skip_account(&mut self) {
         if let Some(recorded) = &mut self.sim.record {
             recorded.record.ledger.skip_account();

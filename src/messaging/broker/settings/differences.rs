@@ -58,7 +58,7 @@ differences! {
     ReceiveMaximum in V2_0 | V2_1 =>
         "If the other end announces a Receive Maximum, mosquitto uses that instead of `max_inflight_messages`. It \
          does not disconnect a client that has too many messages in flight.",
-        "It uses the lower of the two limits. It disconnects a client that sends too many, unless that client is a \
+        "It uses the lower of the two limits. It disconnects a client that sends too many with QoS 2, unless that client is a \
          bridge of mosquitto.";
     Qos0Overtakes in V2_0 | V2_1 =>
         "It sends QoS 0 messages to a connected client ahead of the client's queued messages, even with \

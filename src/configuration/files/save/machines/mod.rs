@@ -241,7 +241,7 @@ impl Folder {
         self.files_of(|machine| machine.board.machine.is_some())
     }
 
-    /// The files for all machines. A board that names no machine gets its [`default_address`].
+    /// The files for all machines. A board that names no machine gets its `default_address`.
     pub fn all_machine_files(&self) -> BTreeMap<String, String> {
         self.files_of(|_| true)
     }

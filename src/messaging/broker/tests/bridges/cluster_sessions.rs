@@ -231,6 +231,7 @@ fn a_session_whose_parts_were_dropped_is_fetched_again() {
         assert!(nodes.step(), "no part was sent");
     }
     nodes.waiting.retain(|waiting| !is_part(waiting));
+    nodes.settle();
     nodes.wait(secs(1));
     nodes.expect("a", &["x"]);
 }

@@ -37,7 +37,12 @@ impl Origins {
     }
 
     /// Records that the joined text continues, at its line `first`, with a line of `file`.
-    pub(super) fn begin_part(&mut self, first: usize, file: &str, first_in_file: usize) {
+    pub(in crate::conf::mosquitto) fn begin_part(
+        &mut self,
+        first: usize,
+        file: &str,
+        first_in_file: usize,
+    ) {
         self.parts.push(Part { first, first_in_file, file: file.to_owned() });
     }
 
@@ -52,7 +57,7 @@ impl Origins {
     }
 
     /// Makes messages about any line of the main file point to `line`.
-    pub(super) fn place_all(&mut self, line: usize) {
+    pub(in crate::conf::mosquitto) fn place_all(&mut self, line: usize) {
         self.only_line = Some(line);
     }
 

@@ -1,6 +1,9 @@
 //! What a [`Config`](super::Config) knows besides the values of its options: which lines have
 //! decided something, and where the real broker runs. Line numbers count through the joined text.
 
+pub(super) mod origins;
+pub(crate) mod outside;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
