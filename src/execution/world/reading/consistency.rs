@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::name::NodeName;
-use twinboard_messaging::program::{Origin, ProgramState, SensorName};
+use twinboard_messaging::program::{ConnectionState, Origin, ProgramState, SensorName};
 
 use super::truth::disagreement;
-use crate::verdict::Breach;
 use crate::verdict::ledger::{Ledger, Transit};
+use crate::verdict::{Breach, LOST_AFTER};
 use crate::world::condition::unsettled_reason;
-use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
+use crate::world::snapshot::{BridgeState, BrokerView, NodeView, ProgramView, RunState, Snapshot};
 
 /// For this time after a sensor has changed, its message may exist although no packet shows it.
 const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
@@ -25,6 +25,7 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     if is_at_rest(snapshot)
         && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
         && !may_keep_message_back(ledger, snapshot)
+        && !snapshot.programs().any(|(_, program)| is_restoring(program, snapshot))
     {
         let description =
             format!("everything is connected and no message is in flight, but {difference}");
@@ -34,6 +35,14 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches.extend(false_claims(ledger, states));
     breaches.extend(lost_sensor_states(ledger, snapshot));
     breaches
+}
+
+/// Whether a built-in program has only just connected, and still waits for its sensors' states. It
+/// holds back what it has received until then, although no message need be in flight.
+fn is_restoring(program: &ProgramView, snapshot: &Snapshot) -> bool {
+    let ProgramState { connection, restored, .. } = &program.state;
+    let is_new = matches!(connection, ConnectionState::Online { since, .. } if snapshot.now < *since + LOST_AFTER);
+    is_new && !restored && program.setup.is_built_in() && program.state.sensors().next().is_some()
 }
 
 /// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight,
@@ -149,4 +158,34 @@ pub fn false_claims<'a>(
 fn switch_in(payload: &[u8], key: &str, sensor: &SensorName) -> Option<bool> {
     let values: serde_json::Value = serde_json::from_slice(payload).ok()?;
     values.get(key).or_else(|| values.get(sensor.as_str()))?.as_bool()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::world::fixtures::{broker_mut, dual_board, program_mut};
+
+    #[test]
+    fn a_program_has_two_seconds_to_restore_its_states() {
+        for (connected_at, restored, breaches) in [(59, false, 0), (59, true, 1), (58, false, 1)] {
+            let mut snapshot = dual_board();
+            for host in 0..snapshot.hosts.len() {
+                broker_mut(&mut snapshot, host).counts.queued = 0;
+            }
+            let state = &mut program_mut(&mut snapshot, "card2_monitor").state;
+            state.connection = ConnectionState::Online {
+                since: Duration::from_secs(connected_at),
+                session_present: true,
+            };
+            state.restored = restored;
+            state.remote_sensors[0].state = None;
+            assert_eq!(
+                check_programs(&Ledger::default(), &snapshot).len(),
+                breaches,
+                "{connected_at}"
+            );
+        }
+    }
 }
