@@ -15,7 +15,7 @@ pub(crate) fn cpu(id: u32) -> Option<Duration> {
 
 /// Not available on this system.
 #[cfg(not(target_os = "linux"))]
-pub fn cpu(_id: u32) -> Option<Duration> {
+pub(crate) fn cpu(_id: u32) -> Option<Duration> {
     None
 }
 
