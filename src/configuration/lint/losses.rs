@@ -503,9 +503,10 @@ impl Queue {
         }
         let has_old_default =
             conf.image() == Some(Image::V1) && !lines.options.contains_key("max_queued_messages");
+        let messages = if limits.allows_pauses() { 0 } else { limits.max_queued_messages };
         Self {
             broker: name.clone(),
-            messages: if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages },
+            messages: if has_old_default { QUEUE_OF_VERSION_1 } else { messages },
             bytes: limits.max_queued_bytes,
             is_assumed: false,
             like_mosquitto: limits.like_mosquitto,

@@ -48,7 +48,7 @@ impl Broker {
         let can_queue = |member: &Subscriber| {
             let session = &self.sessions[member.session];
             let queues = !is_qos0(member) || limits.queue_qos0_messages && session.persistent;
-            queues && !session.outgoing.is_full(limits, 0)
+            queues && !session.outgoing.is_full(limits, &self.commits.message_refs, 0)
         };
         let is_here = |member: &Subscriber| !self.sessions[member.session].outgoing.for_peer;
         let find = |fits: &dyn Fn(&Subscriber) -> bool| {

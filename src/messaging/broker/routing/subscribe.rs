@@ -203,7 +203,11 @@ impl Broker {
         self.retained.expire(self.now, &mut self.commits);
         // If the queue is full, only messages of QoS 0 are sent. Otherwise all are, however many
         // there are: the broker holds them anyway.
-        let is_full = self.sessions[key].outgoing.is_full(&self.settings.limits, 0);
+        let is_full = self.sessions[key].outgoing.is_full(
+            &self.settings.limits,
+            &self.commits.message_refs,
+            0,
+        );
         let for_peer = self.sessions[key].outgoing.for_peer;
         for retained in self.retained.for_subscriber(filter, for_peer) {
             let is_own = retained.origin.as_ref() == Some(&self.sessions[key].client);

@@ -113,7 +113,8 @@ impl Broker {
         let limits = &self.settings.limits;
         // The longer queue for a client that is expected back after a restart is temporary.
         outgoing.awaits_backlog &= self.now < self.clients_return_until;
-        if options.refusable && outgoing.is_full(limits, numbered.message.size_bytes()) {
+        let size = numbered.message.size_bytes();
+        if options.refusable && outgoing.is_full(limits, &commits.buffer.message_refs, size) {
             for (numbered, qos) in outgoing.drop_expired(self.now, &mut commits) {
                 self.drop_message(key, &numbered, qos, DropReason::Expired);
             }

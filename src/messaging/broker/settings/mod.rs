@@ -189,9 +189,9 @@ pub struct Limits {
 pub(super) const DEFAULT_QUEUED_MESSAGES: usize = 1000;
 
 impl Limits {
-    /// Whether a client gets a long queue if it *pauses*: it is connected, but does not read for a
+    /// Whether a client gets a long queue if it *pauses*: it is offline, or does not read for a
     /// while. That is so unless the config file sets a limit.
-    pub(super) fn allows_pauses(&self) -> bool {
+    pub fn allows_pauses(&self) -> bool {
         let queues = (self.max_queued_messages, self.max_queued_for_bridge, self.max_queued_bytes);
         queues == (DEFAULT_QUEUED_MESSAGES, peer::MAX_QUEUED, 0) && self.waits_for_subscribers()
     }

@@ -20,6 +20,42 @@ fn flooded(change: impl FnOnce(&mut Limits), online: bool, count: u16) -> (TestB
     (bench, b)
 }
 
+fn queued_for(bench: &TestBench, client: &str) -> usize {
+    let mut sessions = bench.broker.status().sessions.into_iter();
+    sessions.find(|session| session.client.as_str() == client).expect("a session").queued
+}
+
+#[test]
+fn by_default_an_offline_client_gets_more_than_a_thousand_messages() {
+    let (bench, _) = flooded(|_| {}, false, 5000);
+    assert_eq!(queued_for(&bench, "b"), 5000);
+    // This is how a config file sets mosquitto's default.
+    let (bench, _) = flooded(|limits| limits.max_queued_for_bridge = 1000, false, 5000);
+    assert_eq!(queued_for(&bench, "b"), 1000);
+}
+
+/// One queue holds 64 MiB, and the queues of offline clients stop growing at 256 MiB for all.
+#[test]
+fn clients_that_never_return_cannot_fill_the_memory() {
+    let mut bench = TestBench::new();
+    let publisher = bench.connect("from", CLEAN);
+    let mut queued = Vec::new();
+    for name in ["a", "b", "c", "d", "e"] {
+        let subscriber = bench.connect(name, KEEP_SESSION);
+        bench.subscribe(subscriber, name, Q1);
+        bench.cut(subscriber);
+        for _ in 0..1000 {
+            bench.publish(publisher, publish(name, "", Q1, 1));
+        }
+        let large = publish(name, &"x".repeat(1_000_000), Q1, 1);
+        for _ in 0..70 {
+            bench.publish(publisher, large.clone());
+        }
+        queued.push(queued_for(&bench, name));
+    }
+    assert_eq!(queued, [1066, 1066, 1066, 1066, 1003]);
+}
+
 /// `max_inflight_messages` and `max_inflight_bytes`
 #[test]
 fn inflight_limits_bound_what_is_sent_before_a_puback() {

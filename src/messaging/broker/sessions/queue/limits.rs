@@ -1,12 +1,13 @@
 //! How many messages a session may have in flight (its *window*), and how many in its queue.
 //!
 //! The queue is longer for a link to another broker, and for a client that
-//! [pauses](Limits::allows_pauses). `stage` and `miscount` exist only to imitate mosquitto.
+//! [pauses](Limits::allows_pauses) or is offline. `stage` and `miscount` exist only to imitate mosquitto.
 
 use super::Outgoing;
 use crate::broker::bridges::peer;
 use crate::broker::settings::differences::Difference;
 use crate::broker::settings::{DEFAULT_QUEUED_MESSAGES, Limits};
+use crate::broker::storage::message_refs::MessageRefs;
 use crate::defect;
 use crate::defect::Defect;
 use crate::mqtt::QoS;
@@ -17,8 +18,11 @@ const MAX_IN_FLIGHT: usize = u16::MAX as usize - 15;
 
 /// How many times as much may wait for a bridge or a peer if other brokers have sent it.
 const LINK_RESERVE: usize = 2;
-/// The size limit for the queue of a connected client, unless the config file sets a limit.
+/// The size limit for the queue of a client, unless the config file sets a limit.
 const PAUSE_BYTES: usize = 64 << 20;
+/// While a broker's messages need more memory than this, an offline client has only the default
+/// queue of mosquitto. Otherwise, many clients that never return could fill the machine.
+const OFFLINE_BYTES: usize = 4 * PAUSE_BYTES;
 /// What a message in that queue needs besides its topic and its payload, about.
 const MESSAGE_BYTES: usize = 256;
 /// Largest queue limit for flow control, in bytes; also used where `max_queued_bytes` is 0.
@@ -92,16 +96,16 @@ impl Outgoing {
     /// Whether the queue has no room for a message of `more_bytes`. The limits are
     /// `max_queued_messages` and `max_queued_bytes`, where 0 means none. They are higher for a
     /// client that is expected back after a restart, for one that moves to another node, for a link,
-    /// and for a client that pauses.
-    pub(crate) fn is_full(&self, limits: &Limits, more_bytes: usize) -> bool {
+    /// and for a client that pauses. `held` has all messages of the broker.
+    pub(crate) fn is_full(&self, limits: &Limits, held: &MessageRefs, more_bytes: usize) -> bool {
         let (max_messages, max_bytes) = if self.awaits_backlog || self.is_moving {
             (peer::MAX_QUEUED, 0)
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)
-        } else if self.is_connected && limits.allows_pauses() {
-            // It never has less room than a client that is away.
-            return self.queued.len() >= DEFAULT_QUEUED_MESSAGES
-                && self.pause_bytes() + more_bytes > PAUSE_BYTES;
+        } else if limits.allows_pauses() {
+            let is_too_long = self.pause_bytes() + more_bytes > PAUSE_BYTES;
+            let is_crowded_out = !self.is_connected && held.is_full(OFFLINE_BYTES, more_bytes);
+            return self.queued.len() >= DEFAULT_QUEUED_MESSAGES && (is_too_long || is_crowded_out);
         } else {
             (limits.max_queued_messages, limits.max_queued_bytes)
         };

@@ -103,8 +103,8 @@ impl Accepts {
 #[derive(Debug, Clone, Copy, Default)]
 struct QueueSize {
     bytes: usize,
-    /// Messages with an expiry time.
-    expiring: usize,
+    /// No message expires before this time; `None` if none expires.
+    first_expiry: Option<Duration>,
     /// Messages of QoS 0.
     of_qos_0: usize,
 }
@@ -112,13 +112,13 @@ struct QueueSize {
 impl QueueSize {
     fn add(&mut self, item: &PendingDelivery) {
         self.bytes += item.numbered.message.size_bytes();
-        self.expiring += usize::from(item.numbered.message.expires_at.is_some());
+        self.first_expiry =
+            self.first_expiry.into_iter().chain(item.numbered.message.expires_at).min();
         self.of_qos_0 += usize::from(item.qos == QoS::AtMostOnce);
     }
 
     fn remove(&mut self, item: &PendingDelivery) {
         self.bytes -= item.numbered.message.size_bytes();
-        self.expiring -= usize::from(item.numbered.message.expires_at.is_some());
         self.of_qos_0 -= usize::from(item.qos == QoS::AtMostOnce);
     }
 }
@@ -242,20 +242,26 @@ impl Outgoing {
         now: Duration,
         commits: &mut SessionCommits,
     ) -> Vec<(NumberedMessage, QoS)> {
-        let mut dropped = Vec::new();
-        if self.queue_size.expiring == 0 {
-            return dropped;
-        }
-        for item in std::mem::take(&mut self.queued) {
-            if item.numbered.message.expires_at.is_some_and(|at| at <= now) {
-                self.queue_size.remove(&item);
-                Self::record_removal(&item, commits);
-                dropped.push((item.numbered, item.qos));
-            } else {
-                self.queued.push_back(item);
+        let has_expired =
+            |item: &PendingDelivery| item.numbered.message.expires_at.is_some_and(|at| at <= now);
+        // A long queue is searched only if its oldest messages make no room.
+        let oldest = self.queued.iter().take_while(|item| has_expired(item)).count();
+        let mut expired: Vec<_> = (0..oldest).filter_map(|_| self.pop_queued()).collect();
+        if expired.is_empty() && self.queue_size.first_expiry.is_some_and(|at| at <= now) {
+            self.queue_size = QueueSize::default();
+            for item in std::mem::take(&mut self.queued) {
+                if has_expired(&item) {
+                    expired.push(item);
+                } else {
+                    self.queue_size.add(&item);
+                    self.queued.push_back(item);
+                }
             }
         }
-        dropped
+        for item in &expired {
+            Self::record_removal(item, commits);
+        }
+        expired.into_iter().map(|item| (item.numbered, item.qos)).collect()
     }
 
     /// Takes a new message. `ready` says whether the connection could send it now.
@@ -272,7 +278,7 @@ impl Outgoing {
         let at_once = ready && !self.has_waiting() && self.has_window(limits, size);
         if !at_once
             && (options.refusable || limits.has(Difference::ShortQueues))
-            && self.is_full(limits, size)
+            && self.is_full(limits, &commits.buffer.message_refs, size)
         {
             if !defect::is_planted(Defect::DropsOldest) {
                 return OfferResult::Full;

@@ -92,7 +92,7 @@ fn a_peer_has_higher_limits_than_clients() {
     let queued: Vec<_> =
         queued.map(|session| (session.client.to_string(), session.queued)).collect();
     assert!(queued.contains(&("other".to_owned(), 3000)), "{queued:?}");
-    assert!(queued.contains(&("away".to_owned(), 1000)), "{queued:?}");
+    assert!(queued.contains(&("away".to_owned(), 3000)), "{queued:?}");
 }
 
 /// Retained messages have a version, which only peers see. It has the QoS of the publisher, because
