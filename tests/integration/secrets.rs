@@ -330,8 +330,12 @@ fn no_export_has_a_planted_secret() {
             assert_has_no_secret(command, printed.as_bytes());
         }
     }
-    let conf = run(root, "run mine --data data --engine edge=mosquitto --show-conf edge");
-    assert!(conf.contains("remote_username redacted-") && !conf.contains("PlantedToken"), "{conf}");
+    let show_conf = "run mine --data data --engine edge=mosquitto --show-conf edge";
+    let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
+    let conf =
+        command.current_dir(root).args(show_conf.split(' ')).output().expect("a start").stdout;
+    assert!(String::from_utf8_lossy(&conf).contains("remote_username redacted-"));
+    assert_has_no_secret(show_conf, &conf);
     assert_files_have_no_secret(&root.join("out"));
     let read = |name: &str| unpacked(&fs::read(root.join("out").join(name)).expect("a file"));
     assert!(read("site/mine/index.html").contains("# twinboard: allow open-listener"));

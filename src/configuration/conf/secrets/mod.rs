@@ -111,11 +111,15 @@ impl Secrets {
     /// is no secret. The others count only as a whole: one may be a text with any words in it.
     #[cfg(feature = "live")]
     pub(crate) fn add_environment(&mut self) {
-        for (_, value) in std::env::vars_os() {
-            let first_path = std::env::split_paths(&value).next();
-            if !first_path.is_some_and(|path| path.is_absolute() && path.exists()) {
-                self.add_unlisted_word(&value.to_string_lossy());
-            }
+        static VALUES: std::sync::LazyLock<Vec<String>> = std::sync::LazyLock::new(|| {
+            let values = std::env::vars_os().map(|(_, value)| value).filter(|value| {
+                let first_path = std::env::split_paths(value).next();
+                !first_path.is_some_and(|path| path.is_absolute() && path.exists())
+            });
+            values.map(|value| value.to_string_lossy().into_owned()).collect()
+        });
+        for value in VALUES.iter() {
+            self.add_unlisted_word(value);
         }
     }
 

@@ -144,6 +144,8 @@ impl Secrets {
         hidden
     }
 
+    /// A password never stays. A user name stays where it may be a level of a topic. A value of which
+    /// nothing is known stays if a public text has it anyway.
     fn may_stay(&self, secret: &str, may_be_in_topic: bool) -> bool {
         if self.passwords.contains(secret) {
             return false;

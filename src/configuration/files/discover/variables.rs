@@ -20,17 +20,9 @@ impl Variables {
     /// Parses the `NAME=VALUE` lines of a `.env` file. A value may use the variables above it.
     pub(crate) fn parse(text: &str) -> Self {
         let mut variables = Self([("PWD".to_owned(), ".".to_owned())].into());
-        for (name, value) in
-            text.trim_start_matches(MARK).lines().filter_map(|line| line.split_once('='))
-        {
-            let value = value.trim();
-            let quoted = ['"', '\'']
-                .into_iter()
-                .find_map(|quote| value.strip_prefix(quote)?.split(quote).next());
-            let value = variables.fill(
-                quoted.unwrap_or_else(|| value.split(" #").next().unwrap_or_default().trim()),
-            );
-            variables.0.insert(name.trim().trim_start_matches("export ").to_owned(), value);
+        for Assignment { name, value, is_literal } in assignments(text) {
+            let value = if is_literal { value.to_owned() } else { variables.fill(value) };
+            variables.0.insert(name.to_owned(), value);
         }
         variables
     }
@@ -86,6 +78,29 @@ impl Variables {
     }
 }
 
+/// A line of a `.env` file, without its quotes and its comment.
+struct Assignment<'a> {
+    name: &'a str,
+    value: &'a str,
+    /// Whether the value was in single quotes, where `$` begins no variable.
+    is_literal: bool,
+}
+
+fn assignments(text: &str) -> impl Iterator<Item = Assignment<'_>> {
+    let lines = text.trim_start_matches(MARK).lines();
+    lines.filter_map(|line| line.split_once('=')).map(|(name, value)| {
+        let value = value.trim();
+        let quoted = ['"', '\'']
+            .into_iter()
+            .find_map(|quote| value.strip_prefix(quote)?.split(quote).next());
+        Assignment {
+            name: name.trim().trim_start_matches("export "),
+            value: quoted.unwrap_or_else(|| value.split(" #").next().unwrap_or_default().trim()),
+            is_literal: value.starts_with('\''),
+        }
+    })
+}
+
 /// Tells `secrets` the values of the `.env` file in a folder, which a program may read and print.
 pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
     let path = folder.join(".env");
@@ -93,8 +108,15 @@ pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
     if path.is_file()
         && let Ok(text) = text_file::read(&path)
     {
-        for value in Variables::parse(&text).0.values() {
-            secrets.add_unlisted(value);
+        // Not each program replaces the variables in a value.
+        let as_written = assignments(&text).map(|it| (it.name.to_owned(), it.value.to_owned()));
+        for (name, value) in as_written.chain(Variables::parse(&text).0) {
+            secrets.add_unlisted(&value);
+            // Other values may be topics or their levels, which reports need.
+            let name = name.to_uppercase();
+            if ["PASS", "SECRET", "TOKEN", "KEY"].iter().any(|word| name.contains(word)) {
+                secrets.password(&value);
+            }
         }
     }
 }
@@ -103,4 +125,36 @@ pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
 fn split_name(text: &str) -> (&str, &str) {
     let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     text.split_at(end.unwrap_or(text.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn single_quotes_keep_a_dollar_sign() {
+        let variables = Variables::parse("A=1\nB='x$A'\nC=\"x$A\"\nexport D = x$A # y\r\n");
+        assert_eq!(variables.fill("$B $C $D"), "x$A x1 x1");
+    }
+
+    #[test]
+    fn a_report_has_no_password_even_if_a_topic_has_it() {
+        for (line, password) in [
+            ("MQTT_PASSWORD=Tr0ub4dor", "Tr0ub4dor"),
+            ("token='Tr0ub$dor'", "Tr0ub$dor"),
+            ("API_KEY=Tr0ub$dor", "Tr0ub$dor"),
+            ("A=Tr0ub\nSECRET=\"${A}4dor\"", "Tr0ub4dor"),
+        ] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let text = format!("{line}\nTOPIC=home/kitchen/set");
+            std::fs::write(folder.path().join(".env"), text).expect("a file");
+            let mut secrets = Secrets::default();
+            add_env_file_to(&mut secrets, folder.path());
+            let topic = format!("home/kitchen/set/{password}");
+            secrets.add_topic(&topic);
+            let report = secrets.hide_in_report(&topic);
+            let last_level = report.strip_prefix("home/kitchen/set/").expect(&report);
+            assert!(crate::conf::secrets::is_placeholder(last_level), "{line}: {report}");
+        }
+    }
 }
