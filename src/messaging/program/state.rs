@@ -23,6 +23,9 @@ pub struct ProgramState {
     pub updated: Option<Duration>,
     /// Whether all that the broker kept has arrived. Until then, own sensors may be unknown.
     pub restored: bool,
+    /// Whether it waits for its [fence](super::fence). Until that is back, it shows no value that it
+    /// has received on this connection.
+    pub awaits_fence: bool,
     /// A sentence about what the program waits for; may be empty.
     pub note: String,
     /// Whether the bridge is connected, and since when; only for programs that show sensors of other boards.

@@ -12,7 +12,7 @@ use super::truth::disagreement;
 use crate::verdict::ledger::{Ledger, Transit};
 use crate::verdict::{Breach, LOST_AFTER};
 use crate::world::condition::unsettled_reason;
-use crate::world::snapshot::{BridgeState, BrokerView, NodeView, ProgramView, RunState, Snapshot};
+use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
 
 /// For this time after a sensor has changed, its message may exist although no packet shows it.
 const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
@@ -25,7 +25,6 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     if is_at_rest(snapshot)
         && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
         && !may_keep_message_back(ledger, snapshot)
-        && !snapshot.programs().any(|(_, program)| is_restoring(program, snapshot))
     {
         let description =
             format!("everything is connected and no message is in flight, but {difference}");
@@ -35,14 +34,6 @@ pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     breaches.extend(false_claims(ledger, states));
     breaches.extend(lost_sensor_states(ledger, snapshot));
     breaches
-}
-
-/// Whether a built-in program has only just connected, and still waits for its sensors' states. It
-/// holds back what it has received until then, although no message need be in flight.
-fn is_restoring(program: &ProgramView, snapshot: &Snapshot) -> bool {
-    let ProgramState { connection, restored, .. } = &program.state;
-    let is_new = matches!(connection, ConnectionState::Online { since, .. } if snapshot.now < *since + LOST_AFTER);
-    is_new && !restored && program.setup.is_built_in() && program.state.sensors().next().is_some()
 }
 
 /// Whether a fault may keep a message back. The verdict does not count one with QoS 0 as in flight,
@@ -63,8 +54,8 @@ pub fn is_at_rest(snapshot: &Snapshot) -> bool {
         && unsettled_reason(snapshot).is_none()
 }
 
-/// Whether all bridges of a broker are connected, or a program is connected and none of its sensors
-/// has changed just now.
+/// Whether all bridges of a broker are connected, or a program is connected, has its fence back, and
+/// none of its sensors has changed just now.
 fn is_settled(node: &NodeView, snapshot: &Snapshot) -> bool {
     match node {
         NodeView::Broker(broker) => {
@@ -72,9 +63,14 @@ fn is_settled(node: &NodeView, snapshot: &Snapshot) -> bool {
             bridges.all(|bridge| matches!(bridge.state, BridgeState::Connected { .. }))
         }
         NodeView::Program(program) => {
+            let ConnectionState::Online { since, .. } = program.state.connection else {
+                return false;
+            };
+            // A fence is a message, so it can be lost, for example to an ACL.
+            let is_fence_under_way =
+                program.state.awaits_fence && snapshot.now < since + LOST_AFTER;
             let mut changes = program.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
-            program.state.connection.is_online()
-                && changes.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
+            !is_fence_under_way && changes.all(|(_, at)| at + ON_ITS_WAY <= snapshot.now)
         }
         NodeView::Balancer(_) => true,
     }
@@ -168,8 +164,9 @@ mod tests {
     use crate::world::fixtures::{broker_mut, dual_board, program_mut};
 
     #[test]
-    fn a_program_has_two_seconds_to_restore_its_states() {
-        for (connected_at, restored, breaches) in [(59, false, 0), (59, true, 1), (58, false, 1)] {
+    fn a_program_is_compared_when_its_fence_is_back_or_lost() {
+        for (connected_at, awaits_fence, breaches) in [(59, true, 0), (59, false, 1), (58, true, 1)]
+        {
             let mut snapshot = dual_board();
             for host in 0..snapshot.hosts.len() {
                 broker_mut(&mut snapshot, host).counts.queued = 0;
@@ -179,7 +176,7 @@ mod tests {
                 since: Duration::from_secs(connected_at),
                 session_present: true,
             };
-            state.restored = restored;
+            state.awaits_fence = awaits_fence;
             state.remote_sensors[0].state = None;
             assert_eq!(
                 check_programs(&Ledger::default(), &snapshot).len(),

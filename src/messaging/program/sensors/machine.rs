@@ -629,6 +629,7 @@ impl Sensors {
                 self.due[place].get_or_insert(now + every);
             }
         }
+        self.state.awaits_fence = !self.fence.is_back;
         self.state.note = match (self.state.connection.is_online(), self.fence.is_back) {
             (true, true) => self.waiting_note(),
             (true, false) if self.has_own() => "Waiting for the retained messages.".to_owned(),
