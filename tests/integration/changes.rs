@@ -239,9 +239,9 @@ fn expired_waits(replacements: &[(&str, &str)]) -> Vec<String> {
     let mut facts = Vec::new();
     for entry in world.snapshot().entries.iter() {
         if let Event::Fact(fact) = &entry.event
-            && let Fact::EditWaitExpired { awaited, timeout_ms } = &**fact
+            && let Fact::EditWaitExpired { .. } = &**fact
         {
-            facts.push(format!("{awaited:?} after {timeout_ms} ms"));
+            facts.push(serde_json::to_string(fact).expect("JSON"));
         }
     }
     facts
@@ -254,7 +254,8 @@ fn an_edit_records_a_wait_only_if_it_expires() {
 
     let refuses_bridge = ("allow_anonymous true", "allow_anonymous false");
     let facts = expired_waits(&[without_disk, refuses_bridge]);
-    assert_eq!(facts.first().map(String::as_str), Some("Bridges after 7000 ms"));
+    let of_bridge = r#"{"edit_wait_expired":{"awaited":"bridges","timeout_ms":7000}}"#;
+    assert_eq!(facts.first().map(String::as_str), Some(of_bridge));
 }
 
 #[test]

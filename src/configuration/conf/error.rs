@@ -66,7 +66,7 @@ impl Mistake {
 
     /// A mistake that is not in a single line.
     pub fn of_file(file: &str, what: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { file: file.to_owned(), ..Self::new(what).with_help(help) }
+        Self::new(what).with_help(help).in_file(file)
     }
 
     /// A file or a folder that cannot be read. `what` names it, with any path in backticks.

@@ -64,19 +64,12 @@ impl Translator {
     /// Makes a translator for each listener of a broker, which is given with its port. A listener
     /// with plain MQTT over TCP gets `None`. Reads the TLS files that the settings name.
     ///
+    /// `text_indexes` says which listeners have `protocol text`. Their clients wait in `hold` while the
+    /// broker is a standby. A broker that `is_disabled` only passes requests on to its bridges.
+    ///
     /// # Errors
     /// With the port, the file, what is wrong with it, and what to do.
     pub fn for_listeners(
-        listeners: &[(u16, &Transport)],
-        settings: &Settings,
-    ) -> Result<Vec<Option<Arc<Self>>>, String> {
-        Self::with_text_listeners(listeners, &BTreeSet::new(), None, settings, false)
-    }
-
-    /// Makes translators as [`Self::for_listeners`] does. `text_indexes` says which listeners have
-    /// `protocol text`. Their clients wait in `hold` while the broker is a standby. A broker that
-    /// `is_disabled` only passes requests on to its bridges.
-    pub fn with_text_listeners(
         listeners: &[(u16, &Transport)],
         text_indexes: &BTreeSet<usize>,
         hold: Option<&Arc<TextHold>>,
@@ -97,6 +90,16 @@ impl Translator {
             translators.push(Self::new(transport, is_text, hold, api).map_err(cannot_start)?);
         }
         Ok(translators)
+    }
+
+    /// The translator of a single listener that does not take lines of text.
+    pub fn for_listener(
+        port: u16,
+        transport: &Transport,
+        settings: &Settings,
+    ) -> Result<Option<Arc<Self>>, String> {
+        Ok(Self::for_listeners(&[(port, transport)], &BTreeSet::new(), None, settings, false)?
+            .remove(0))
     }
 
     /// A translator for lines of text over plain TCP.

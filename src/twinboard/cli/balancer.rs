@@ -152,9 +152,8 @@ async fn serve(config: Config) -> anyhow::Result<()> {
     };
     let listen = config.listen.unwrap_or((Ipv4Addr::LOCALHOST, 8883).into());
     let http = config.http.unwrap_or((Ipv4Addr::LOCALHOST, 8080).into());
-    let translators =
-        Translator::for_listeners(&[(listen.port(), &transport)], &Settings::default());
-    let translator = translators.map_err(|error| anyhow!(error))?.pop().flatten();
+    let translator = Translator::for_listener(listen.port(), &transport, &Settings::default())
+        .map_err(|error| anyhow!(error))?;
     let listener = net::bind(listen)?;
     let http = net::bind(http)?;
     outln!("listening on {}, HTTP on {}", listener.local_addr()?, http.local_addr()?);

@@ -351,7 +351,7 @@ fn open_listeners(
 ) -> anyhow::Result<Vec<(TcpListener, Option<Arc<Translator>>)>> {
     let transports: Vec<_> =
         conf.listeners.iter().map(|listener| (listener.port, &listener.transport)).collect();
-    let translators = Translator::with_text_listeners(
+    let translators = Translator::for_listeners(
         &transports,
         &conf.text_listeners,
         text_hold,

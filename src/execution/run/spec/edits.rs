@@ -13,9 +13,9 @@ use super::{ManualStep, RunSpec, RunSpecError, Source, open};
 
 impl ManualStep {
     /// The new files, if this step is an edit.
-    pub(crate) fn edited_files(&self) -> Option<Texts> {
+    pub(crate) fn edited_files(&self) -> Option<&Texts> {
         let StepAction::Edit(files) = &self.action else { return None };
-        Some(files.clone())
+        Some(files)
     }
 }
 
@@ -36,7 +36,7 @@ impl RunSpec {
     /// The files after all edits.
     pub fn last_folder(&self) -> Result<Folder, RunSpecError> {
         match self.manual_steps.iter().rev().find_map(ManualStep::edited_files) {
-            Some(files) => self.scenario.folder_with(files),
+            Some(files) => self.scenario.folder_with(files.clone()),
             None => self.scenario.folder(),
         }
     }
@@ -57,7 +57,7 @@ impl RunSpec {
                 commands.push(to_command(&step.action));
                 continue;
             };
-            let folder = self.scenario.folder_with(files)?;
+            let folder = self.scenario.folder_with(files.clone())?;
             // Findings take long, and the user can only act on those of the last files.
             let system = if Some(index) == last_edit {
                 System::of_folder(&folder, open(&folder)?)

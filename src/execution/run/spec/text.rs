@@ -160,7 +160,7 @@ impl RunSpec {
         if let Source::Builtin(_) = &self.scenario {
             write_key(&mut text, "digest", &quoted(&digest(&self.scenario.folder()?)));
         }
-        let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files);
+        let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files).cloned();
         let mut all_files = edits.chain([self.scenario.folder()?.files]);
         if all_files.any(|files| cluster_runs::has_node(&files)) {
             write_key(&mut text, "handover", "true");
@@ -192,7 +192,7 @@ impl RunSpec {
                 continue;
             };
             write_key(&mut text, "at", &format!("{:?}", manual_step.at.as_secs_f64()));
-            for (name, file) in &files {
+            for (name, file) in files {
                 write_key(&mut text, &format!("edit.{}", quoted(name)), &literal(file));
             }
         }
@@ -217,7 +217,7 @@ impl RunSpec {
             passwords.filter(|password| !password.is_empty() && !is_placeholder(password))
         {
             let key = format!("password = {}", quoted(&password));
-            let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files);
+            let edits = self.manual_steps.iter().filter_map(ManualStep::edited_files).cloned();
             let mut files = edits.chain([self.scenario.folder()?.files]).flatten();
             if !files.any(|(_, text)| text.contains(&key)) {
                 let why = "a command in the console has a password, and passwords must not be \
@@ -292,7 +292,7 @@ fn parse_body(text: &str) -> Result<RunSpec, RunSpecError> {
     for (index, table) in raw.by_hand.into_iter().enumerate() {
         let mut step =
             parse_manual_step(&checked, table, || format!("step {} by hand", index + 1))?;
-        if let Some(files) = step.edited_files().map(migrate) {
+        if let Some(files) = step.edited_files().cloned().map(migrate) {
             step.action = StepAction::Edit(files.clone());
             checked = open(&scenario.folder_with(files)?)?;
         }

@@ -203,12 +203,14 @@ impl BrokerNode {
             public.iter().map(|socket| socket.local_addr().map_or(0, |address| address.port()));
         let listeners: Vec<_> = ports.zip(&broker.transports).collect();
         let hold = if broker.holds_text_clients { TextHold::new(&broker.settings) } else { None };
-        let translators = Translator::with_text_listeners(
+        // Only a gateway that is configured by environment variables can be disabled.
+        let is_disabled = false;
+        let translators = Translator::for_listeners(
             &listeners,
             &broker.text_listeners,
             hold.as_ref(),
             &broker.settings,
-            false,
+            is_disabled,
         )?;
         for translator in translators.iter().flatten() {
             translator.report_answers(|| self.observers.answer_handler(self.host.as_str()));

@@ -220,8 +220,8 @@ impl DialledCable {
             let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
             let http = Transport { protocol: Protocol::Http, tls: None };
             let port = socket.local_addr()?.port();
-            let translators = Translator::for_listeners(&[(port, &http)], &broker.settings);
-            let translator = translators.map_err(io::Error::other)?.remove(0);
+            let translator = Translator::for_listener(port, &http, &broker.settings)
+                .map_err(io::Error::other)?;
             if let Some(translator) = &translator {
                 translator.report_answers(|| observers.answer_handler(name.as_str()));
             }

@@ -33,7 +33,8 @@ fn start_broker(settings: Settings, name: &str) -> BrokerHandle {
     let ports = listeners.iter().map(|listener| listener.local_addr().expect("a port").port());
     let transports = [Transport::default(), HTTP];
     let all: Vec<_> = ports.zip(&transports).collect();
-    let translators = Translator::for_listeners(&all, &settings).expect("no files");
+    let translators =
+        Translator::for_listeners(&all, &[].into(), None, &settings, false).expect("no files");
     let start = StartOptions { translators, ..StartOptions::in_memory(name, settings, listeners) };
     BrokerHandle::start(start).expect("a broker")
 }

@@ -65,8 +65,7 @@ fn translator(transport: &Transport) -> Option<Arc<Translator>> {
 
 /// Reads a listener's certificates and makes its translator. Plain MQTT needs none.
 fn try_translator(transport: &Transport) -> Result<Option<Arc<Translator>>, String> {
-    let translators = Translator::for_listeners(&[(1883, transport)], &Settings::default());
-    translators.map(|mut all| all.remove(0))
+    Translator::for_listener(1883, transport, &Settings::default())
 }
 
 fn any_port() -> std::net::TcpListener {

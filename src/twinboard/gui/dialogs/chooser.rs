@@ -162,28 +162,28 @@ impl Chooser {
 
     /// Shows a dialog while it is open. Returns what the user chooses.
     pub(crate) fn show(&mut self, ui: &Ui) -> Option<Choice> {
-        let mut engine = None;
-        let (scenario, mode) = self
+        let without_engine = |(scenario, mode)| (scenario, mode, None);
+        let (scenario, mode, engine) = self
             .chosen
             .take()
-            .or_else(|| self.show_systems(ui, &mut engine))
-            .or_else(|| self.show_lessons(ui))?;
+            .map(without_engine)
+            .or_else(|| self.show_systems(ui))
+            .or_else(|| self.show_lessons(ui).map(without_engine))?;
         let theme = ui.ctx().options(|options| options.theme_preference);
         Some(Choice { scenario, mode, theme, engine, part_of_plan: self.part_of_plan })
     }
 
-    /// `engine` gets the engine of the chosen system.
-    fn show_systems(&mut self, ui: &Ui, engine: &mut Option<Engine>) -> Option<(String, Mode)> {
+    fn show_systems(&mut self, ui: &Ui) -> Option<(String, Mode, Option<Engine>)> {
         let systems = self.systems.as_mut()?;
         let scenarios = self.scenarios.as_ref()?;
         let shown = dialog::show(ui, "Open a system", dialog::LARGE, |ui| {
             systems.show(ui, scenarios, &mut self.discarded)
         });
-        *engine = systems.chosen_engine.take();
+        let engine = systems.chosen_engine.take();
         if shown.is_closed || shown.inner.is_some() {
             self.systems = None;
         }
-        shown.inner
+        shown.inner.map(|(scenario, mode)| (scenario, mode, engine))
     }
 
     fn show_lessons(&mut self, ui: &Ui) -> Option<(String, Mode)> {

@@ -172,7 +172,7 @@ impl Ledger {
                     self.board_left(node.as_str());
                 }
             }
-            Event::Broker { board, event } => self.note_refusal_by_closing(board, event),
+            Event::Broker { board, event } => self.note_closed_connection(board, event),
             Event::Power { board, on: false } => {
                 self.book.node_ends.insert(NodeName::new(board.as_str()), entry.at);
                 self.board_left(board.as_str());

@@ -13,7 +13,7 @@ use crate::verdict::ledger::message::RECENT;
 use crate::verdict::ledger::{Ledger, SessionKey};
 
 impl Ledger {
-    pub(in crate::verdict::ledger) fn note_refusal_by_closing(
+    pub(in crate::verdict::ledger) fn note_closed_connection(
         &mut self,
         board: &HostName,
         event: &BrokerEvent,
