@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Lets Rust 1.96 compile Twinboard: assets/older-rust.sh CARGO_COMMAND [OPTIONS]
-# The caller puts that compiler first in PATH. It is needed where rustup cannot add a target: Debian and conda-forge have
-# no newer standard libraries for other platforms. Its clippy warns that it does not know some lints in Cargo.toml, but passes.
+# The caller puts that compiler first in PATH. It is needed where rustup cannot add a target: `.ci/other-systems` and
+# `assets/web.sh` then take that version from conda-forge and from Debian. Its clippy warns that it does not know some lints in Cargo.toml, but passes.
 set -euo pipefail
 command=$1
 shift

@@ -145,7 +145,7 @@ fn is_disk_full(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::DiskFull)
         || error
             .sqlite_error()
-            .is_some_and(|error| error.extended_code == ffi::SQLITE_IOERR_SHMSIZE)
+            .is_some_and(|error| error.extended_code.get() == ffi::SQLITE_IOERR_SHMSIZE)
 }
 
 /// The text of an error. SQLite itself calls a full disk an "I/O error" in some cases.

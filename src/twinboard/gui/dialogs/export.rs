@@ -292,7 +292,8 @@ fn encode(
     );
     let image = image.region(&rect.intersect(whole), None);
     let mut bytes = Vec::new();
-    let [width, height] = image.size.map(|pixels| u32::try_from(pixels).unwrap_or_default());
+    let [width, height] =
+        image.resolution().map(|pixels| u32::try_from(pixels).unwrap_or_default());
     let mut encoder = png::Encoder::new(&mut bytes, width, height);
     encoder.set_color(png::ColorType::Rgb);
     encoder.set_compression(png::Compression::Fast);
@@ -301,7 +302,7 @@ fn encode(
         format!("{} at {}", snapshot.system.title, export::moment(snapshot)),
     )?;
     let pixels: Vec<_> =
-        image.pixels.iter().flat_map(|pixel| [pixel.r(), pixel.g(), pixel.b()]).collect();
+        image.pixels().iter().flat_map(|pixel| [pixel.r(), pixel.g(), pixel.b()]).collect();
     encoder.write_header()?.write_image_data(&pixels)?;
     Ok(bytes)
 }
