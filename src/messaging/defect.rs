@@ -14,7 +14,7 @@
 use std::cell::Cell;
 
 /// A defect that can be planted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::EnumIter)]
 pub enum Defect {
     /// A broker acknowledges messages that are not in its store yet.
     AcksBeforeCommit,
@@ -98,53 +98,6 @@ pub enum Defect {
     CountsUnacknowledged,
     /// A tally subscribes only once, even if its broker loses the session.
     SubscribesOnce,
-}
-
-impl Defect {
-    /// All defects.
-    pub const ALL: [Self; 41] = [
-        Self::AcksBeforeCommit,
-        Self::ForgetsInbound,
-        Self::SkipsStoringInbound,
-        Self::ResendsWithoutDup,
-        Self::MarksFirstAsRepeat,
-        Self::ResendsAfterRelease,
-        Self::ForgetsRelease,
-        Self::ResendsInDisorder,
-        Self::ReusesIds,
-        Self::IgnoresReceiveMaximum,
-        Self::DropsOldest,
-        Self::RefusesSilently,
-        Self::LowersQos,
-        Self::RaisesQos,
-        Self::KeepsRetainFlag,
-        Self::LosesRetainFlag,
-        Self::IgnoresUnsubscribe,
-        Self::OmitsSubackReason,
-        Self::ForgetsSubscriptions,
-        Self::KeepsCleanSession,
-        Self::ExpiresEarly,
-        Self::WillAfterDisconnect,
-        Self::KeepsStaleRetained,
-        Self::SkipsStoringRetained,
-        Self::IgnoresDelete,
-        Self::BridgeDropsDeletes,
-        Self::BridgeEchoes,
-        Self::BridgeResendsRetained,
-        Self::BridgeCapsQos,
-        Self::BridgeStaysUnsubscribed,
-        Self::BridgeDropsInFlight,
-        Self::PassesOnToPeers,
-        Self::ForgetsDeletions,
-        Self::BalancerKeepsDead,
-        Self::AcksBeforeStandby,
-        Self::TakesOverWithoutState,
-        Self::DiskLosesDeliveryState,
-        Self::PublishesDefaults,
-        Self::SkipsUnchangedState,
-        Self::CountsUnacknowledged,
-        Self::SubscribesOnce,
-    ];
 }
 
 thread_local! {

@@ -50,7 +50,7 @@ const BROWSER: Browser = Browser {
     },
     save: |folder, path| {
         let link = element::<HtmlElement>("download").ok_or("this page cannot save files")?;
-        let data = BASE64_STANDARD.encode(zip(&folder.files)?);
+        let data = BASE64_STANDARD.encode(zip(&folder.files).map_err(|why| why.to_string())?);
         let attributes = [
             ("href", format!("data:application/zip;base64,{data}")),
             ("download", format!("{}.zip", path.display())),

@@ -18,7 +18,8 @@ use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::run::timeline::{Controller, Timeline};
 use twinboard_execution::world::request::Request;
 use twinboard_messaging::broker::password::PasswordHash;
-use twinboard_messaging::text::hex;
+
+use crate::common::process::free_port;
 
 const SECRET: &str = "S3CRET";
 /// The same in hexadecimal digits, as traces have packets.
@@ -269,7 +270,7 @@ fn assert_has_no_secret(name: &str, export: &[u8]) {
     let text = unpacked(export).to_lowercase();
     let mut forms = vec![MARK.to_owned(), "$7$".to_owned()];
     for mark in [MARK, &MARK.to_lowercase()] {
-        forms.push(hex(mark.as_bytes()));
+        forms.push(hex::encode(mark.as_bytes()));
         // Base64 encodes groups of three bytes, and a secret can begin anywhere in a group.
         forms.extend((0..3).map(|skipped| STANDARD_NO_PAD.encode(&mark[skipped..skipped + 6])));
     }
@@ -358,7 +359,8 @@ fn the_report_of_a_test_has_no_argument_that_the_program_has_printed() {
         ("html", format!("a/{MARK}/b")),
     ] {
         let command = format!("sh {} --token {token}", script.display());
-        let printed = run(folder.path(), &format!("test --format {format} -- {command}"));
+        let arguments = format!("test --port {} --format {format} -- {command}", free_port());
+        let printed = run(folder.path(), &arguments);
         assert!(printed.contains("redacted-1 is refused"), "{printed}");
         assert!(!printed.contains(&token), "{printed}");
     }
@@ -404,7 +406,7 @@ fn no_report_has_a_value_from_the_environment_that_a_program_has_printed() {
     }
     for command in [
         "run own --ports auto --data data --allow-commands --format json --output report",
-        "test --format json --output report -- sh own/a.sh",
+        &format!("test --port {} --format json --output report -- sh own/a.sh", free_port()),
     ] {
         let printed = run(folder.path(), command);
         let report = fs::read_to_string(folder.path().join("report")).expect(&printed);

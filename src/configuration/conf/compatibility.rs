@@ -203,16 +203,12 @@ pub(crate) fn ignore_limits(engine: &Engine, config: &mut Config) {
 }
 
 /// Why a board with this engine refuses a bridge, and what to do; none if it accepts the bridge.
+/// The advice fits `conf`, the file of that board.
 ///
 /// The bridge bit turns protocol level 4 into 132. nats-server answers that it does not know this
 /// level, and bridges try again without the bit. rumqttd closes the connection without an answer.
 /// [rumqttd 0.20, `protocol/v4/connect.rs`]
-pub fn bridge_refusal(engine: &Engine, bridge: &BridgeSettings) -> Option<(String, String)> {
-    bridge_refusal_by(engine, &ConfText::default(), bridge)
-}
-
-/// As [`bridge_refusal`], with advice that fits `conf`, the file of the board that refuses.
-pub(crate) fn bridge_refusal_by(
+pub fn bridge_refusal(
     engine: &Engine,
     conf: &ConfText,
     bridge: &BridgeSettings,
@@ -358,11 +354,12 @@ mod tests {
             let text = format!("connection b\naddress a\ntopic # in 1\n{lines}\n");
             let conf = crate::conf::mosquitto::Config::parse("b.conf", &text, "host");
             let bridges = conf.expect("a config file").settings.bridges;
-            assert_eq!(bridge_refusal(&Engine::Mosquitto, &bridges[0]), None);
+            assert_eq!(bridge_refusal(&Engine::Mosquitto, &ConfText::default(), &bridges[0]), None);
             for (engine, expected) in
                 [(Engine::Rumqttd, expected), (Engine::Nats, expected_of_nats)]
             {
-                let help = bridge_refusal(&engine, &bridges[0]).map(|(_, help)| help);
+                let help = bridge_refusal(&engine, &ConfText::default(), &bridges[0])
+                    .map(|(_, help)| help);
                 let matches = help.as_ref().map(|help| help.contains(expected));
                 assert!(matches.unwrap_or(expected.is_empty()), "{engine}: {help:?}");
             }

@@ -354,7 +354,7 @@ fn refused_bridges(
                     Some(compatibility::bridge_of_remote(&broker.conf))
                 }
                 Role::Broker(remote) => {
-                    compatibility::bridge_refusal_by(&remote.engine, &remote.conf, settings)
+                    compatibility::bridge_refusal(&remote.engine, &remote.conf, settings)
                 }
                 Role::Balancer(_) => Some((
                     "a bridge cannot go through a balancer".to_owned(),

@@ -47,7 +47,7 @@ pub(super) fn needs_relay(
 ) -> bool {
     let is_refused = |remote: &Broker| {
         remote.engine == Engine::Rumqttd
-            && compatibility::bridge_refusal(&remote.engine, bridge).is_some()
+            && compatibility::bridge_refusal(&remote.engine, &remote.conf, bridge).is_some()
     };
     local.engine == Engine::Rumqttd || remote.is_some_and(is_refused)
 }

@@ -95,16 +95,12 @@ fn version_numbers(text: &str) -> Option<Version> {
 ///
 /// For the last node of a cluster, this waits until the cluster accepts clients, but not longer
 /// than 15 seconds. The others cannot wait for that, as it needs more than half of the nodes.
+/// At `monitor`, the server answers the questions of `wait_for_leaders`.
 ///
 /// # Errors
 /// When nats-server is not installed, is older than 2.10, or does not start; then the error has the
 /// last lines of its log.
-pub async fn start(options: StartOptions<'_>) -> Result<(Process, SocketAddr), EngineError> {
-    start_with_monitor(options, None).await
-}
-
-/// As [`start`]. At `monitor`, the server answers the questions of [`wait_for_leaders`].
-pub(crate) async fn start_with_monitor(
+pub async fn start(
     options: StartOptions<'_>,
     monitor: Option<SocketAddr>,
 ) -> Result<(Process, SocketAddr), EngineError> {

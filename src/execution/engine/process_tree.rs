@@ -115,24 +115,16 @@ pub(super) fn signal(supervisor: &Child, signal: Signal) {
 }
 
 /// Whether a process under a supervisor has a TCP socket with this local port.
-/// [proc_pid_net(5), proc_pid_fd(5)]
 #[cfg(target_os = "linux")]
 pub(super) fn has_socket(supervisor: Pid, port: u16) -> bool {
-    let tables = ["tcp", "tcp6"]
-        .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
-    let suffix = format!(":{port:04X}");
-    let sockets = tables.iter().flat_map(|table| table.lines()).filter_map(|line| {
-        // Counted from 0, column 1 is the local address, and column 9 the socket's inode.
-        let mut columns = line.split_whitespace();
-        columns.nth(1).filter(|local| local.ends_with(&suffix))?;
-        Some(std::path::PathBuf::from(format!("socket:[{}]", columns.nth(7)?)))
-    });
-    let sockets: Vec<_> = sockets.collect();
-    let folders =
-        descendants(supervisor).into_iter().map(|pid| format!("/proc/{}/fd", pid.as_raw_nonzero()));
-    let mut files =
-        folders.flat_map(|folder| std::fs::read_dir(folder).into_iter().flatten().flatten());
-    files.any(|file| file.path().read_link().is_ok_and(|target| sockets.contains(&target)))
+    use procfs::process::{FDTarget, Process};
+
+    let sockets = [procfs::net::tcp(), procfs::net::tcp6()].into_iter().flatten().flatten();
+    let sockets = sockets.filter(|socket| socket.local_address.port() == port);
+    let sockets: Vec<_> = sockets.map(|socket| FDTarget::Socket(socket.inode)).collect();
+    let processes = descendants(supervisor).into_iter().map(|pid| Process::new(pid.as_raw_pid()));
+    let mut files = processes.flat_map(|process| process?.fd()).flatten().flatten();
+    files.any(|file| sockets.contains(&file.target))
 }
 
 #[cfg(target_os = "linux")]
@@ -163,18 +155,12 @@ fn send(supervisor: Pid, signal: Signal) {
     }
 }
 
-/// All processes below `root`, parents before their children. [proc_pid_stat(5)]
+/// All processes below `root`, parents before their children.
 #[cfg(target_os = "linux")]
 fn descendants(root: Pid) -> Vec<Pid> {
-    let number = |text: &str| Pid::from_raw(text.parse().ok().filter(|number| *number > 0)?);
-    let all = std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| {
-        let pid = number(entry.file_name().to_str()?)?;
-        let stat = std::fs::read(entry.path().join("stat")).ok()?;
-        // The name of the process stands in brackets, and may have any bytes. Its state and its
-        // parent follow.
-        let stat = String::from_utf8_lossy(&stat);
-        Some((number(stat.rsplit_once(')')?.1.split_whitespace().nth(1)?)?, pid))
-    });
+    let processes = procfs::process::all_processes().into_iter().flatten();
+    let stats = processes.flat_map(|process| process?.stat());
+    let all = stats.filter_map(|stat| Some((Pid::from_raw(stat.ppid)?, Pid::from_raw(stat.pid)?)));
     let mut all: Vec<_> = all.collect();
     let mut found = vec![root];
     let mut next = 0;

@@ -55,11 +55,6 @@ impl RunningBroker {
         }
     }
 
-    /// Why the broker ended by itself, and what to do; none while it runs.
-    pub fn exit_reason(&mut self) -> Option<String> {
-        self.crash().map(|why| format!("{why}; start it again"))
-    }
-
     /// Why the broker ended by itself; none while it runs.
     pub(crate) fn crash(&mut self) -> Option<String> {
         match self {

@@ -146,7 +146,7 @@ pub async fn messages(snapshot: &Snapshot) -> String {
             Ok(payload) if !payload.contains('\0') => payload.to_owned(),
             _ => {
                 notes.push("payload in hexadecimal".to_owned());
-                twinboard_messaging::text::hex(&publish.payload)
+                hex::encode(&publish.payload)
             }
         };
         if snapshot.lab.journeys.is_will(entry) {

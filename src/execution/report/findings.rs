@@ -17,12 +17,6 @@ const MAX_OF_A_KIND: usize = 10;
 const MAX_PLACES: usize = 8;
 const MAX_LINES: usize = 40;
 
-/// Findings for a terminal. `files` is how many files were checked.
-pub fn text(findings: &[Finding], files: usize) -> String {
-    let alike = findings.iter().map(|finding| (finding, Likeness::Words));
-    list(entries(alike)) + &summary(findings, files, "")
-}
-
 /// A finding as it is shown, for itself and for the like ones in other places.
 pub struct Entry<'a> {
     pub finding: &'a Finding,
@@ -215,6 +209,11 @@ mod tests {
             is_about_unreadable: false,
             stops_old_mosquitto: false,
         }
+    }
+
+    fn text(findings: &[Finding], files: usize) -> String {
+        let alike = findings.iter().map(|finding| (finding, Likeness::Words));
+        list(entries(alike)) + &summary(findings, files, "")
     }
 
     #[test]

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, TestCaseStatus};
+use strum::IntoEnumIterator;
 use time::UtcOffset;
 use twinboard_messaging::text::{brief, counted, visible};
 
@@ -14,7 +15,7 @@ use crate::verdict::Note;
 
 /// What the client does, and the outcomes so far. Later calls only add lines.
 pub fn lines(results: &Results) -> Vec<String> {
-    let width = Trial::ALL.iter().map(|trial| trial.name().len()).max().unwrap_or_default();
+    let width = Trial::iter().map(|trial| trial.name().len()).max().unwrap_or_default();
     let mut lines = results.introduction.clone();
     for (index, outcome) in results.outcomes.iter().enumerate() {
         let grade = outcome.grade.to_string();

@@ -240,6 +240,7 @@ pub(super) fn as_expected(expected: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::verdict::Breach;
+    use strum::IntoEnumIterator;
 
     #[test]
     fn the_length_of_a_full_list_is_not_given_as_the_total() {
@@ -258,7 +259,7 @@ mod tests {
 
     #[test]
     fn the_summary_names_each_kind_of_breach_even_without_a_count() {
-        for kind in BreachKind::ALL {
+        for kind in BreachKind::iter() {
             let breaches = vec![Breach::without_entries(kind, "what".to_owned())];
             let report = VerdictReport::from(&Verdict { breaches, ..Verdict::default() });
             assert!(report.summary(&Account::default()).starts_with("1 "), "{kind:?}");

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use strum::IntoEnumIterator;
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::{Action, CableName, Command, NodeName};
 use twinboard_messaging::cable::fault::Delay;
@@ -102,7 +103,7 @@ fn late_standby(seed: u64) -> Vec<Breach> {
 #[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
 fn every_defect_is_found() {
     let mut missed = Vec::new();
-    for defect in Defect::ALL {
+    for defect in Defect::iter() {
         let _planted = plant(defect);
         // Few seeds show these defects, so the search begins at one that does.
         let first = match defect {

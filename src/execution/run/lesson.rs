@@ -54,8 +54,8 @@ pub fn load(folder: &Folder) -> Result<LoadedLesson, String> {
     })?;
     let opened = folder.open(HOST).map_err(|error| error.to_string())?;
     let name = folder.shown_name(LESSON_FILE);
-    let (lesson, extras) = Lesson::parse_with_extras(&name, text, &opened.scenario)
-        .map_err(|error| error.to_string())?;
+    let (lesson, extras) =
+        Lesson::parse(&name, text, &opened.scenario).map_err(|error| error.to_string())?;
     for step in lesson.tasks().flat_map(steps_with_names) {
         if let Some((what, help)) = opened.unknown_name(&step) {
             let mistake = Mistake { file: name, line: Some(step.line), help, ..Mistake::new(what) };

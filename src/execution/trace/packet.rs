@@ -16,7 +16,7 @@ use twinboard_messaging::mqtt::packet::{Ack, Connect, FilterAck, ProtocolLevel, 
 use twinboard_messaging::mqtt::{Packet, PacketKind, QoS, Reason, Topic, codec};
 use twinboard_messaging::program::fence::is_internal;
 use twinboard_messaging::standby;
-use twinboard_messaging::text::{counted, hex, shortened, visible};
+use twinboard_messaging::text::{counted, shortened, visible};
 
 use super::secrets;
 use crate::trace::connection::{Connection, Endpoint};
@@ -129,7 +129,7 @@ impl Serialize for PacketEvent {
             faults: self.faults.clone(),
             repeated,
             level: level.number(),
-            bytes: hex(&self.bytes),
+            bytes: hex::encode(&self.bytes),
             topic: self.decoded.topic.clone(),
             text: self.describe_with(Wording::Stored),
         };
@@ -140,7 +140,9 @@ impl Serialize for PacketEvent {
 impl<'de> Deserialize<'de> for PacketEvent {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let written = PacketRecord::deserialize(deserializer)?;
-        let bytes = unhex(&written.bytes)
+        let bytes = hex::decode(&written.bytes)
+            .ok()
+            .map(Bytes::from)
             .ok_or_else(|| D::Error::custom("`bytes` must be pairs of hexadecimal digits"))?;
         let level = ProtocolLevel::of_number(written.level);
         let mut packet = codec::decode(&bytes, level);
@@ -194,14 +196,6 @@ fn stored_error(words: &str) -> DecodeError {
     let words: &'static str = words.leak();
     texts.insert(words);
     DecodeError::Value(words)
-}
-
-fn unhex(text: &str) -> Option<Bytes> {
-    let digits: Option<Vec<u8>> =
-        text.chars().map(|digit| u8::try_from(digit.to_digit(16)?).ok()).collect();
-    let digits = digits?;
-    let pairs = digits.chunks(2).map(|pair| Some(pair[0] << 4 | pair.get(1)?));
-    pairs.collect::<Option<Vec<u8>>>().map(Bytes::from)
 }
 
 impl PacketEvent {

@@ -109,7 +109,6 @@ mod tests {
 
     use twinboard_configuration::system::{CableName, HostName};
     use twinboard_messaging::cable::Direction;
-    use twinboard_messaging::text::hex;
 
     use crate::trace::{CableEnds, Endpoint, Event, PacketEvent, TraceBuilder};
 
@@ -231,7 +230,7 @@ mod tests {
             let first = &stream[..2 + usize::from(stream[1])];
             let expected = recorded(first).remove(0);
             let mut older = serde_json::to_value(&expected).expect("JSON");
-            older["bytes"] = hex(first).into();
+            older["bytes"] = hex::encode(first).into();
             older["text"] = "no packet: some reason".into();
             let read: PacketEvent = serde_json::from_value(older).expect("a packet");
             assert!(!has_part_of_secret(&read.bytes));

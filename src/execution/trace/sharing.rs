@@ -221,7 +221,6 @@ mod tests {
     use twinboard_messaging::cable::Direction;
     use twinboard_messaging::mqtt::packet::{ProtocolLevel, Publish};
     use twinboard_messaging::mqtt::{Message, QoS};
-    use twinboard_messaging::text::hex;
 
     use super::*;
     use crate::trace::fact::Fact;
@@ -264,7 +263,7 @@ mod tests {
             let entry = Entry { number: 1, at: Duration::ZERO, event };
             let json = serde_json::to_string(&entry.without_secrets(&mut secrets)).expect("JSON");
             assert!(json.contains("dev/redacted-1"), "{json}");
-            for secret in [TOKEN, &hex(TOKEN.as_bytes()), &hex(b"other")] {
+            for secret in [TOKEN, &hex::encode(TOKEN.as_bytes()), &hex::encode(b"other")] {
                 assert!(!json.contains(secret), "{json}");
             }
         }

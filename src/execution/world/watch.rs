@@ -9,7 +9,7 @@
 //! trace says how many packets it missed.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -68,20 +68,11 @@ struct Backlog {
 }
 
 impl WatchedBrokers {
-    /// Puts a cable in front of each address. It listens at the given port on loopback, or at a
-    /// free one.
+    /// Puts a cable in front of each address. It listens at the given address of this machine.
     ///
     /// # Errors
     /// If the operating system gives no thread, or if a port is taken.
-    pub fn start(addresses: &[(Address, Option<u16>)]) -> io::Result<Self> {
-        let on_loopback = |(address, port): &(Address, Option<u16>)| {
-            (address.clone(), SocketAddr::from((Ipv4Addr::LOCALHOST, port.unwrap_or(0))))
-        };
-        Self::start_at(&addresses.iter().map(on_loopback).collect::<Vec<_>>())
-    }
-
-    /// As [`Self::start`]. Each cable listens at the given address of this machine.
-    pub fn start_at(addresses: &[(Address, SocketAddr)]) -> io::Result<Self> {
+    pub fn start(addresses: &[(Address, SocketAddr)]) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("watch")

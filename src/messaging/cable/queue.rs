@@ -90,11 +90,6 @@ impl PacketQueue {
         self.waiting_bytes
     }
 
-    /// The packets that wait, in order.
-    pub fn waiting(&self) -> impl Iterator<Item = &Bytes> {
-        self.waiting.iter().map(|packet| &packet.bytes)
-    }
-
     /// The packets that wait, in order, each with the time at which it came to the cable.
     pub fn waiting_since(&self) -> impl Iterator<Item = (Duration, Bytes)> {
         self.waiting.iter().map(|packet| (packet.arrived, packet.bytes.clone()))

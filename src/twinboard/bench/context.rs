@@ -122,12 +122,12 @@ impl LoadContext<'_> {
 
     /// The processor time of all brokers so far.
     pub(crate) fn cpu(&self) -> Option<Duration> {
-        self.target.sum(process_usage::cpu)
+        self.target.sum(|id| Some(process_usage::of(id)?.cpu))
     }
 
     /// The physical memory of all brokers, in bytes.
     pub(crate) fn memory(&self) -> Option<u64> {
-        self.target.sum(process_usage::memory)
+        self.target.sum(|id| Some(process_usage::of(id)?.memory))
     }
 
     /// Polls until this connection receives a packet of this kind. For a CONNACK, returns how many

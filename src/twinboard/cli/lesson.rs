@@ -49,9 +49,7 @@ fn open_lesson(args: &LessonArgs) -> anyhow::Result<ExitCode> {
     let next = builtin_names().find(|name| !finished.iter().any(|done| done == name));
     let named = args.lessons.first().map(String::as_str);
     let name = named.or(next).or(builtin_names().next()).unwrap_or_default();
-    let language =
-        ["LC_ALL", "LC_MESSAGES", "LANG"].iter().find_map(|name| std::env::var(name).ok());
-    windows::show_lesson(folder(name)?.in_language(&language.unwrap_or_default()))
+    windows::show_lesson(folder(name)?.in_language(&sys_locale::get_locale().unwrap_or_default()))
 }
 
 fn check_lessons(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCode> {

@@ -133,7 +133,7 @@ fn start_cables(watch: &Watch) -> anyhow::Result<WatchedBrokers> {
     let free_ports = std::iter::repeat(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
     let listen = watch.listen.iter().copied().chain(free_ports);
     let cables: Vec<_> = watch.addresses.iter().cloned().zip(listen).collect();
-    let brokers = WatchedBrokers::start_at(&cables).context("a cable cannot be started")?;
+    let brokers = WatchedBrokers::start(&cables).context("a cable cannot be started")?;
     for (name, address) in brokers.addresses() {
         errln!("watching {name}: connect clients to {address}");
         if !address.ip().is_loopback() {

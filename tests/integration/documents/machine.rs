@@ -200,7 +200,13 @@ pub fn save_with_config_folder(root: &Path, is_secure: bool, config_folder: &str
     folder.set_machine("board1", "127.0.0.2:2883").expect("a board");
     folder.set_machine("board2", "127.0.0.3:3883").expect("a board");
     config_folder.clone_into(&mut Arc::make_mut(&mut folder.home).security.folder);
-    folder.save_for_machines(&root.join("saved"), is_secure).expect("it is saved");
+    if is_secure {
+        let mut security = folder.home.security.clone();
+        security.has_passwords = true;
+        security.tls = twinboard_configuration::files::folder::security::Tls::New;
+        folder.secure(security).expect("new secrets");
+    }
+    folder.with_machine_files().save_as(&root.join("saved")).expect("it is saved");
     for system in ["laptop", "board1/programs", "board2/programs"] {
         let system = root.join("saved/machines").join(system);
         twinboard(&["check", system.to_str().expect("a path")]);

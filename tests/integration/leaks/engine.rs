@@ -15,7 +15,9 @@ async fn start(engine: &str, state: &Path) -> Result<(Process, Vec<SocketAddr>),
     let on_event = Box::new(|_| {});
     let own = Path::new(env!("CARGO_BIN_EXE_twinboard"));
     if engine == "rumqttd" {
-        return rumqttd::start(own, state, on_event).await.map(|(process, at)| (process, vec![at]));
+        return rumqttd::start(rumqttd::Purpose::Board, own, state, on_event)
+            .await
+            .map(|(process, at)| (process, vec![at]));
     }
     if engine == "nats" {
         let start = nats::StartOptions {
@@ -25,7 +27,7 @@ async fn start(engine: &str, state: &Path) -> Result<(Process, Vec<SocketAddr>),
             own_executable: own,
             on_event,
         };
-        return nats::start(start).await.map(|(process, at)| (process, vec![at]));
+        return nats::start(start, None).await.map(|(process, at)| (process, vec![at]));
     }
     let text = "listener 1\nlistener 2\nallow_anonymous true\npersistence true\n".to_owned();
     let conf = ConfText { file: "b.conf".to_owned(), text, ..ConfText::default() };

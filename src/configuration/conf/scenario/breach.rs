@@ -4,9 +4,22 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoEnumIterator;
 
 /// A kind of breach, ordered from the most serious to the least.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug,
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::EnumIter,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum BreachKind {
     /// A message did not arrive.
@@ -30,18 +43,6 @@ pub enum BreachKind {
 }
 
 impl BreachKind {
-    pub const ALL: [Self; 9] = [
-        Self::Lost,
-        Self::Doubled,
-        Self::Reordered,
-        Self::Forgot,
-        Self::Loop,
-        Self::Disagree,
-        Self::Shows,
-        Self::Claims,
-        Self::Conduct,
-    ];
-
     /// The name in files and reports, and a sentence about it.
     fn texts(self) -> (&'static str, &'static str) {
         match self {
@@ -63,7 +64,7 @@ impl BreachKind {
     }
 
     pub(super) fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == name)
+        Self::iter().find(|kind| kind.name() == name)
     }
 }
 

@@ -5,6 +5,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use strum::IntoEnumIterator;
 
 /// The limits of a random schedule.
 ///
@@ -29,51 +30,39 @@ pub struct ExploreLimits {
 
 impl Default for ExploreLimits {
     fn default() -> Self {
-        let may = FailureKind::ALL.iter().filter(|kind| **kind != FailureKind::Drop);
-        Self { seconds: 20, clicks: 20, troubles: 6, may: may.copied().collect() }
+        let may = FailureKind::iter().filter(|kind| *kind != FailureKind::Drop);
+        Self { seconds: 20, clicks: 20, troubles: 6, may: may.collect() }
     }
 }
 
-macro_rules! failure_kinds {
-    ($($(#[$doc:meta])* $kind:ident)*) => {
-        /// A kind of failure in a random schedule.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-        #[serde(rename_all = "snake_case")]
-        pub enum FailureKind {
-            $($(#[$doc])* $kind,)*
-        }
-
-        impl FailureKind {
-            pub const ALL: &[Self] = &[$(Self::$kind),*];
-        }
-    };
-}
-
-failure_kinds! {
+/// A kind of failure in a random schedule.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, strum::EnumIter)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureKind {
     /// A cable is cut, and repaired later.
-    Cut
+    Cut,
     /// A cable is cut silently, and repaired later.
-    CutSilently
+    CutSilently,
     /// A connection is cut before or after a certain packet.
-    CutAt
+    CutAt,
     /// A certain packet is dropped on an open connection. TCP never does that, and MQTT does not
     /// repair it before the next connection: later messages arrive first. [MQTT 3.1.1, section 4.2]
-    Drop
+    Drop,
     /// Packets are held, and released later.
-    Hold
-    Delay
+    Hold,
+    Delay,
     /// A cable cuts connections at random.
-    Lose
+    Lose,
     /// A board loses its power, and is powered on later.
-    Power
+    Power,
     /// A broker or a program is killed, and started later.
-    Kill
+    Kill,
     /// A broker, a program or a bridge is stopped, and started later.
-    Stop
+    Stop,
     /// A broker or a program is frozen, and thawed later.
-    Freeze
+    Freeze,
     /// A disk is full or slow for a while.
-    Disk
+    Disk,
 }
 
 impl fmt::Display for ExploreLimits {

@@ -189,16 +189,11 @@ impl Lesson {
         self.parts.iter().filter_map(|part| part.task.as_ref())
     }
 
-    /// Reads a lesson about this scenario. `file` is its name in messages.
+    /// Reads a lesson about this scenario, and the [`Extras`] of each part. `file` is its name in messages.
     ///
     /// # Errors
     /// With all mistakes, their lines, and what to do.
-    pub fn parse(file: &str, text: &str, scenario: &Scenario) -> Result<Self, ConfError> {
-        Self::parse_with_extras(file, text, scenario).map(|(lesson, _)| lesson)
-    }
-
-    /// Like [`Self::parse`], and also returns the [`Extras`] of each part.
-    pub fn parse_with_extras(
+    pub fn parse(
         file: &str,
         text: &str,
         scenario: &Scenario,
@@ -328,7 +323,9 @@ mod tests {
     fn parse(text: &str) -> Result<Lesson, String> {
         let folder = Folder::builtin("counting").expect("a built-in scenario");
         let scenario = folder.open("host").expect("a correct scenario").scenario;
-        Lesson::parse("lesson.md", text, &scenario).map_err(|error| error.to_string())
+        Lesson::parse("lesson.md", text, &scenario)
+            .map(|(lesson, _)| lesson)
+            .map_err(|error| error.to_string())
     }
 
     const PART: &str = "# Title\n\nWelcome.\n\n## One\n\nBefore.\n\n```toml\nquestion = \"How many?\"\n\

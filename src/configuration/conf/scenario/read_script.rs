@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use strum::IntoEnumIterator;
 use toml::{Spanned, Table, Value};
 
 use super::raw::{CableAction, Entries, located};
@@ -95,7 +96,7 @@ impl ScenarioReader<'_> {
         let name = kind.get_ref();
         let found = BreachKind::parse(name);
         if found.is_none() {
-            let help = suggestion(name, BreachKind::ALL.into_iter().map(BreachKind::name));
+            let help = suggestion(name, BreachKind::iter().map(BreachKind::name));
             self.add_mistake(at, format!("there is no kind of violation `{name}`"), help);
         }
         found

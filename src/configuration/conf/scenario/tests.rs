@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use strum::IntoEnumIterator;
 use twinboard_messaging::cable::fault::{Bandwidth, Delay, Fault};
 use twinboard_messaging::cable::{CableCommand, fault};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
@@ -299,7 +300,7 @@ fn mistakes_in_steps_are_reported_with_line_and_help() {
 #[test]
 fn expected_breaches_are_read() {
     let parse = |text: &str| Scenario::parse("s.toml", &format!("{BOARDS}{text}"));
-    for kind in BreachKind::ALL {
+    for kind in BreachKind::iter() {
         let name = kind.name();
         let scenario = parse(&format!("[[expect]]\nagree = true\n[[expect]]\nbreach = '{name}'"));
         let scenario = scenario.expect("a scenario");
@@ -530,7 +531,7 @@ fn a_payload_that_is_not_utf_8_is_an_error() {
     let message = Message::new(topic, Bytes::from_static(&[0xff]), QoS::AtMostOnce, false);
     let action = StepAction::Message { program: "c1".to_owned(), message };
     let step = Step { say: None, at: None, engine: None, action, line: 0 };
-    let error = step.to_toml().expect_err("a payload that TOML cannot contain").to_string();
+    let error = step.to_toml().expect_err("a payload that TOML cannot contain");
     assert!(error.contains("the payload of a message to a is not UTF-8"), "{error}");
 }
 

@@ -14,14 +14,16 @@ use super::raw::{CableAction, seconds};
 use super::step::StepAction;
 use super::{DEFAULT_WITHIN, Step};
 
-pub use toml::ser::Error as WriteError;
-
 impl Step {
     /// The step in lines of TOML.
     ///
     /// # Errors
     /// If the step publishes a message that TOML cannot contain. Steps that were read never do.
-    pub fn to_toml(&self) -> Result<String, WriteError> {
+    pub fn to_toml(&self) -> Result<String, String> {
+        self.toml_lines().map_err(|error| error.to_string())
+    }
+
+    fn toml_lines(&self) -> Result<String, toml::ser::Error> {
         let mut lines = Vec::new();
         let mut add = |key: &str, value: &Value| lines.push(format!("{key} = {value}\n"));
         if let Some(say) = &self.say {

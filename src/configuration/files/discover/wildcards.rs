@@ -26,46 +26,9 @@ pub(super) fn expand(tree: &Tree, start: &Path, pattern: &str) -> Vec<PathBuf> {
 }
 
 fn matches(pattern: &str, name: &str) -> bool {
-    let name: Vec<_> = name.chars().collect();
-    // The lengths of the beginnings of the name that the pattern has matched so far, in ascending
-    // order.
-    let mut lengths = vec![0];
-    let mut pattern = pattern.chars();
-    while let Some(sign) = pattern.next()
-        && let Some(&shortest) = lengths.first()
-    {
-        if sign == '*' {
-            lengths = (shortest..=name.len()).collect();
-            continue;
-        }
-        let class: Vec<_> = match sign {
-            '[' => pattern.by_ref().take_while(|letter| *letter != ']').collect(),
-            _ => Vec::new(),
-        };
-        let fits = |letter: &char| match sign {
-            '?' => true,
-            '[' => is_in_class(&class, *letter),
-            _ => sign == *letter,
-        };
-        lengths.retain(|length| name.get(*length).is_some_and(fits));
-        for length in &mut lengths {
-            *length += 1;
-        }
-    }
-    lengths.contains(&name.len())
-}
-
-/// Whether a class such as `[^a-c]` matches a letter. `class` is the text between the brackets.
-fn is_in_class(class: &[char], letter: char) -> bool {
-    let is_negated = class.first() == Some(&'^');
-    let mut rest = &class[usize::from(is_negated)..];
-    while let [first, '-', last, after @ ..] | [first @ last, after @ ..] = rest {
-        if (first..=last).contains(&&letter) {
-            return !is_negated;
-        }
-        rest = after;
-    }
-    is_negated
+    // Go negates a class with `^`, and gives `**` no meaning of its own.
+    let pattern = pattern.replace("[^", "[!").replace("**", "*");
+    glob::Pattern::new(&pattern).is_ok_and(|pattern| pattern.matches(name))
 }
 
 #[cfg(test)]
@@ -86,6 +49,7 @@ mod tests {
             ("[^a-c]*", "bridge", false),
             ("a*b*c", "abxbc", true),
             ("x*", "a", false),
+            ("**.conf", "a.conf", true),
         ] {
             assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
         }

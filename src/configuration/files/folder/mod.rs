@@ -49,8 +49,6 @@ pub struct Folder {
     pub originals: Option<PathBuf>,
     /// The name of the file in that folder, if the user has opened only one.
     pub opened_file: Option<Box<str>>,
-    /// For the name of each copy, the path of its original in that folder, and the original's text.
-    pub original_texts: BTreeMap<String, (String, String)>,
     /// The language of its lesson, if that is a translation.
     language: Option<Box<str>>,
     /// The brokers of which the conf files are copies, as they were opened.
@@ -104,7 +102,6 @@ impl Folder {
             unclear_addresses: None,
             originals: None,
             opened_file: None,
-            original_texts: BTreeMap::new(),
             language: None,
             project: None,
             differences: Box::default(),

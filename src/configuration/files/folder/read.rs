@@ -47,20 +47,7 @@ impl Folder {
     /// # Errors
     /// When the folder or a file in it cannot be read.
     pub fn read(path: &Path) -> Result<Self, ConfError> {
-        Self::read_with(path, &[])
-    }
-
-    /// The same as [`Folder::read`]. `known` says which brokers of a folder without `scenario.toml`
-    /// have these addresses.
-    ///
-    /// # Errors
-    /// As [`Folder::read`], and when `known` does not fit the folder.
-    pub fn read_with(path: &Path, known: &[KnownAddress]) -> Result<Self, ConfError> {
-        Self::read_choosing(
-            path,
-            &Choices { addresses: known.to_vec(), variants: Vec::new() },
-            HOST,
-        )
+        Self::read_choosing(path, &Choices::default(), HOST)
     }
 
     /// Reads a folder as [`Folder::read`] does, with the user's `--address` and `--variant`
@@ -159,12 +146,8 @@ impl Folder {
             return Err(ConfError { mistakes: project.mistakes });
         }
         let Localized { files, originals, differences } = with_scenario(name, &project);
-        let texts = project.brokers.iter().map(|broker| {
-            (format!("{}.conf", broker.name), (broker.relative(), broker.text.clone()))
-        });
         Ok(Self {
             unclear_addresses: Some(project.unclear()),
-            original_texts: texts.collect(),
             home: Arc::new(Home { originals, ..Home::default() }),
             differences: differences.into(),
             project: Some(Arc::new(project)),
@@ -173,7 +156,7 @@ impl Folder {
     }
 
     /// A scenario from files that are not on this disk. Their names are paths in a folder. As for
-    /// [`Folder::read_with`], they may be conf files only.
+    /// [`Folder::read`], they may be conf files only.
     ///
     /// # Errors
     /// When there is no conf file among them, or `known` does not fit them.

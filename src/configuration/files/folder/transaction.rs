@@ -16,7 +16,6 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use sha2::{Digest, Sha256};
-use twinboard_messaging::text::hex;
 
 use super::draft_time;
 use super::home::{MACHINES, has_secrets};
@@ -308,7 +307,7 @@ pub fn real(file: &Path) -> PathBuf {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 fn failed(file: &Path, why: &io::Error) -> String {

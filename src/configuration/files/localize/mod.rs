@@ -373,7 +373,9 @@ mod tests {
             for (name, text) in &files {
                 std::fs::write(root.join(name), text).expect("a file");
             }
-            Folder::read_with(root, &known)
+            let choices =
+                crate::files::discover::Choices { addresses: known, variants: Vec::new() };
+            Folder::read_choosing(root, &choices, "host")
         } else {
             Folder::from_files("field", &files, &known)
         };

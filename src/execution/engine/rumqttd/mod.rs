@@ -98,21 +98,12 @@ fn runtime_for_board() -> io::Result<Runtime> {
     Builder::new_current_thread().enable_all().build()
 }
 
-/// Starts rumqttd for a board, as a second process of this program, whose file is `own_executable`,
+/// Starts rumqttd as a second process of this program, whose file is `own_executable`,
 /// on a free port and in the folder `state`.
 ///
 /// # Errors
 /// When rumqttd does not start.
 pub async fn start(
-    own_executable: &Path,
-    state: &Path,
-    on_event: ProcessEventHandler,
-) -> Result<(Process, SocketAddr), EngineError> {
-    start_for(Purpose::Board, own_executable, state, on_event).await
-}
-
-/// As [`start`], for any purpose.
-pub(crate) async fn start_for(
     purpose: Purpose,
     own_executable: &Path,
     state: &Path,

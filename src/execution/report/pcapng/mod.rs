@@ -12,12 +12,7 @@
 //! so it has no gaps, and a comment says that such a packet never arrived. Other comments say which
 //! faults and commands came before a packet. Filter by `frame.comment` to find them. Addresses,
 //! ports and all other data below MQTT are invented. [draft-ietf-opsawg-pcapng-03]
-//!
-//! The few blocks and headers are written here, and not by the crates `pcap-file` and `etherparse`.
-//! The tests read the file with those two, so writer and reader are independent, and the program's
-//! first build does not wait for them.
 
-mod block;
 mod stream;
 
 #[cfg(test)]
@@ -28,11 +23,19 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use pcap_file::DataLink;
+use pcap_file::pcapng::blocks::enhanced_packet::{EnhancedPacketBlock, EnhancedPacketOption};
+use pcap_file::pcapng::blocks::interface_description::{
+    InterfaceDescriptionBlock, InterfaceDescriptionOption, InterfaceTsResolution,
+};
+use pcap_file::pcapng::blocks::name_resolution::{Ipv4Record, NameResolutionBlock, Record};
+use pcap_file::pcapng::blocks::opt_common::CommonOption;
+use pcap_file::pcapng::blocks::section_header::{SectionHeaderBlock, SectionHeaderOption};
+use pcap_file::pcapng::{Block, PcapNgWriter};
 use twinboard_configuration::conf::secrets::NOTICE;
 use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::{self, Direction};
 
-use self::block::Block;
 use self::stream::{Flags, Stream};
 use super::format::Format;
 use crate::report::entry_text;
@@ -44,15 +47,12 @@ const SEGMENT_BYTES: usize = 65_000;
 /// Longer names and comments are cut. An option has at most 65,535 bytes; that of an address has 5
 /// bytes more than the name.
 const TEXT_BYTES: usize = 65_530;
-/// The option for the program that wrote the file.
-const APPLICATION: u16 = 4;
 /// At most this many events are kept for the comments of the next packet.
 const MAX_REMARKS: usize = 50;
 
-#[derive(Default)]
 pub struct PcapNg {
-    /// The blocks that are not in the file yet.
-    blocks: Vec<u8>,
+    /// Holds the blocks that are not in the file yet.
+    blocks: PcapNgWriter<Vec<u8>>,
     addresses: BTreeMap<Endpoint, Ipv4Addr>,
     interfaces: BTreeMap<CableName, u32>,
     streams: BTreeMap<u64, Stream>,
@@ -66,13 +66,20 @@ impl PcapNg {
     /// `scenario` becomes the comment of the file.
     pub fn new(scenario: &str) -> Self {
         let program = concat!("twinboard ", env!("CARGO_PKG_VERSION"));
-        let mut blocks = Vec::new();
-        Block::section()
-            .comment(truncated(scenario))
-            .comment(NOTICE)
-            .option(APPLICATION, program.as_bytes())
-            .write(&mut blocks);
-        Self { blocks, ..Self::default() }
+        let options = vec![
+            SectionHeaderOption::Common(comment(scenario)),
+            SectionHeaderOption::Common(comment(NOTICE)),
+            SectionHeaderOption::UserApplication(program.into()),
+        ];
+        let section = SectionHeaderBlock { options, ..SectionHeaderBlock::default() };
+        Self {
+            blocks: PcapNgWriter::with_section_header(Vec::new(), section).expect("texts are cut"),
+            addresses: BTreeMap::new(),
+            interfaces: BTreeMap::new(),
+            streams: BTreeMap::new(),
+            remarks: Vec::new(),
+            wall_clock: WallClock::default(),
+        }
     }
 
     fn packet(&mut self, at: Duration, packet: &PacketEvent) {
@@ -138,10 +145,15 @@ impl PcapNg {
     ) {
         let Some(stream) = self.streams.get_mut(&connection.number) else { return };
         let data = stream.send(direction, flags, payload);
-        let nanoseconds = u64::try_from(self.wall_clock.time(at).as_nanos()).unwrap_or(u64::MAX);
-        let block = Block::packet(stream.interface, nanoseconds, &data);
-        let remarks = self.remarks.drain(..);
-        remarks.fold(block, |block, text| block.comment(truncated(&text))).write(&mut self.blocks);
+        let comments = self.remarks.drain(..).map(|text| comment(&text));
+        let packet = EnhancedPacketBlock {
+            interface_id: stream.interface,
+            timestamp: self.wall_clock.time(at).min(Duration::from_nanos(u64::MAX)),
+            original_len: u32::try_from(data.len()).expect("an IPv4 packet is short"),
+            data: data.into(),
+            options: comments.map(EnhancedPacketOption::Common).collect(),
+        };
+        self.write(&Block::EnhancedPacket(packet));
     }
 
     /// The address of an endpoint. A new endpoint gets the next free address, and its name is
@@ -155,7 +167,8 @@ impl PcapNg {
         self.addresses.insert(endpoint.clone(), ip_addr);
         // The name ends with a zero byte, so it must not contain one.
         let name = truncated(endpoint.name()).replace('\0', "");
-        Block::name(ip_addr.octets(), &name).write(&mut self.blocks);
+        let records = vec![Record::Ipv4(Ipv4Record { ip_addr, names: vec![name.into()] })];
+        self.write(&Block::NameResolution(NameResolutionBlock { records, options: Vec::new() }));
         ip_addr
     }
 
@@ -166,13 +179,22 @@ impl PcapNg {
         let number = u32::try_from(self.interfaces.len()).unwrap_or(u32::MAX);
         self.interfaces.insert(connection.cable.clone(), number);
         let about = format!("the cable of {} to {}", connection.cable, connection.target);
-        let name = truncated(connection.cable.as_str());
-        Block::interface(name, truncated(&about)).write(&mut self.blocks);
+        let options = vec![
+            InterfaceDescriptionOption::IfName(truncated(connection.cable.as_str()).into()),
+            InterfaceDescriptionOption::IfDescription(truncated(&about).into()),
+            InterfaceDescriptionOption::IfTsResol(InterfaceTsResolution::NANO),
+        ];
+        let interface = InterfaceDescriptionBlock { linktype: DataLink::RAW, snaplen: 0, options };
+        self.write(&Block::InterfaceDescription(interface));
         number
     }
 
+    fn write(&mut self, block: &Block<'_>) {
+        self.blocks.write_block(block).expect("texts and times are cut");
+    }
+
     fn flush(&mut self, to: &mut dyn Write) -> io::Result<()> {
-        to.write_all(&std::mem::take(&mut self.blocks))
+        to.write_all(&std::mem::take(self.blocks.get_mut()))
     }
 }
 
@@ -212,6 +234,10 @@ impl Format for PcapNg {
         }
         self.flush(to)
     }
+}
+
+fn comment(text: &str) -> CommonOption<'static> {
+    CommonOption::Comment(truncated(text).to_owned().into())
 }
 
 fn truncated(text: &str) -> &str {

@@ -1,6 +1,6 @@
 //! Tests the export of a run's packets as a `.pcapng` file for Wireshark. The writer invents the
-//! TCP and IP headers around each MQTT packet, so the tests read the file with independent parsers:
-//! the crates `pcap-file` and `etherparse`, and tshark.
+//! TCP and IP headers around each MQTT packet, so the tests read the file again, also with
+//! tshark.
 //!
 //! In the sample `both_versions`, the clients `old` (MQTT 3.1.1) and `new` (MQTT 5) talk to
 //! `board1`. The cable of `old` drops, delays and repeats a packet, and is then cut.

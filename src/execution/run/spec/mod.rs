@@ -106,8 +106,8 @@ pub enum RunSpecError {
         which: String,
         what: String,
     },
-    #[error(transparent)]
-    Unwritable(#[from] twinboard_configuration::conf::scenario::write::WriteError),
+    #[error("{0}")]
+    Unwritable(String),
     #[error("{0}")]
     System(String),
 }

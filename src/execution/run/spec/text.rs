@@ -182,13 +182,13 @@ impl RunSpec {
         self.refuse_passwords()?;
         for step in self.steps.iter().flatten() {
             text.push_str("\n[[step]]\n");
-            text.push_str(&step.to_toml()?);
+            text.push_str(&step.to_toml().map_err(RunSpecError::Unwritable)?);
         }
         for manual_step in &self.manual_steps {
             text.push_str("\n[[by_hand]]\n");
             write_key(&mut text, "after", &manual_step.after_turn.to_string());
             let Some(files) = manual_step.edited_files() else {
-                text.push_str(&manual_step.step().to_toml()?);
+                text.push_str(&manual_step.step().to_toml().map_err(RunSpecError::Unwritable)?);
                 continue;
             };
             write_key(&mut text, "at", &format!("{:?}", manual_step.at.as_secs_f64()));

@@ -104,8 +104,10 @@ impl Plan {
     }
 }
 
-/// A failure that the client must survive. Its `Display` text says what happens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A failure that the client must survive. Its `Display` text says what happens. The trials are
+/// played in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub enum Trial {
     LateBroker,
     Reset,
@@ -121,36 +123,9 @@ pub enum Trial {
 }
 
 impl Trial {
-    /// All trials, in the order in which they are played.
-    pub const ALL: [Self; 11] = [
-        Self::LateBroker,
-        Self::Reset,
-        Self::Restart,
-        Self::EmptyDisk,
-        Self::Refusal,
-        Self::Silence,
-        Self::Payloads,
-        Self::Restore,
-        Self::Pubrel,
-        Self::Kill,
-        Self::Stop,
-    ];
-
     /// Its name in `--only` and `--skip`.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::LateBroker => "late-broker",
-            Self::Reset => "reset",
-            Self::Restart => "restart",
-            Self::EmptyDisk => "empty-disk",
-            Self::Refusal => "refusal",
-            Self::Silence => "silence",
-            Self::Payloads => "payloads",
-            Self::Restore => "restore",
-            Self::Pubrel => "pubrel",
-            Self::Kill => "kill",
-            Self::Stop => "stop",
-        }
+        self.into()
     }
 
     /// Whether it starts or ends the client, which is possible only for a program.

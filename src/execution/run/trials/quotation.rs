@@ -14,7 +14,7 @@ pub(super) fn quoted(payload: &[u8]) -> String {
         _ if payload.is_empty() => "an empty payload".to_owned(),
         Some(text) => format!("`{}`", shortened(&text, MAX_CHARS)),
         None if payload.len() <= MAX_CHARS / 2 => {
-            format!("the bytes `{}`", twinboard_messaging::text::hex(payload))
+            format!("the bytes `{}`", hex::encode(payload))
         }
         None => counted(payload.len(), "byte"),
     }

@@ -380,7 +380,7 @@ impl BrokerNode {
         let state = context.data.engine(&self.host, broker.engine.name());
         let on_event = self.log_forwarder(context);
         let (process, address) =
-            rumqttd::start_for(context.rumqttd, context.program_path, &state, on_event).await?;
+            rumqttd::start(context.rumqttd, context.program_path, &state, on_event).await?;
         Ok((process, vec![address]))
     }
 
@@ -394,7 +394,7 @@ impl BrokerNode {
         let mut saved = SavedState::read(&folder).map_err(|error| error.to_string())?;
         let purpose = rumqttd::Purpose::BoardWithJournal;
         let (mut process, address) =
-            rumqttd::start_for(purpose, context.program_path, &folder, self.log_forwarder(context))
+            rumqttd::start(purpose, context.program_path, &folder, self.log_forwarder(context))
                 .await
                 .map_err(|error| error.to_string())?;
         let mut inventory = std::mem::take(&mut saved.inventory);
@@ -440,7 +440,7 @@ impl BrokerNode {
             on_event: self.log_forwarder(context),
         };
         let monitor = nodes.get(&self.host).map(|node| node.monitor);
-        let (process, address) = nats::start_with_monitor(start, monitor).await?;
+        let (process, address) = nats::start(start, monitor).await?;
         Ok((process, vec![address]))
     }
 

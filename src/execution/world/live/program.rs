@@ -115,8 +115,7 @@ impl ProgramNode {
         let program = WaitingCounter::wrap(self.new_process(context, program, handover), tallies);
         let (_, addresses) = watch::channel(self.cable.addresses().collect());
         let clock = move || clock.now();
-        let handle =
-            driver::spawn_session(link.limits(), program, session, kind, addresses, clock, report);
+        let handle = driver::spawn(link.limits(), program, session, kind, addresses, clock, report);
         self.handle = Some(handle);
         self.told_bridge_state = None;
         self.awaits_successor = false;

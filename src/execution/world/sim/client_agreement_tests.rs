@@ -16,6 +16,7 @@ use twinboard_messaging::mqtt::packet::{ConnAck, ProtocolLevel, Publish};
 use twinboard_messaging::mqtt::{
     ClientId, Message, Packet, PacketId, PacketKind, Properties, QoS, Reason, Topic,
 };
+use twinboard_messaging::program::driver::ClientKind;
 use twinboard_messaging::program::session::Session;
 use twinboard_messaging::program::{
     ConnectOptions, Input, Link, Output, Program, ProgramState, Token, driver,
@@ -248,7 +249,17 @@ fn live(publishes: bool, options: ConnectOptions, broker: fn(&mut dyn Peer)) -> 
         let (_, address) = watch::channel(vec![address]);
         let program = Box::new(program);
         let link = Link::default();
-        driver::spawn(link.limits(), program, options, link, address, || Duration::ZERO, |_| {})
+        let kind =
+            if level == ProtocolLevel::V5 { ClientKind::Session } else { ClientKind::Rumqttc };
+        driver::spawn(
+            link.limits(),
+            program,
+            Session::new(options, link),
+            kind,
+            address,
+            || Duration::ZERO,
+            |_| {},
+        )
     };
     let mut peer = LivePeer { level, listener, connection: None };
     broker(&mut peer);

@@ -61,26 +61,20 @@ impl Drop for ClosedPorts {
     }
 }
 
-/// Whether a socket waits for an answer from one of these ports of this machine. [proc_pid_net(5)]
+/// Whether a socket waits for an answer from one of these ports of this machine.
+#[cfg(target_os = "linux")]
 fn is_dialled(ports: &[u16]) -> bool {
-    let tables = ["tcp", "tcp6"]
-        .map(|name| std::fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
-    let sockets = tables.iter().flat_map(|table| table.lines());
-    sockets.filter_map(dialled_port).any(|port| ports.contains(&port))
+    let mut sockets = [procfs::net::tcp(), procfs::net::tcp6()].into_iter().flatten().flatten();
+    sockets.any(|socket| {
+        socket.state == procfs::net::TcpState::SynSent
+            && socket.local_address.ip() == socket.remote_address.ip()
+            && ports.contains(&socket.remote_address.port())
+    })
 }
 
-/// The port of this machine that the socket in a line of `/proc/net/tcp` is trying to connect to.
-/// For `0: 0100007F:D431 0100007F:075B 02 …`, that is 0x075B, or 1883.
-fn dialled_port(line: &str) -> Option<u16> {
-    const SYN_SENT: &str = "02";
-    let mut columns = line.split_whitespace().skip(1);
-    let (local_ip, _) = columns.next()?.split_once(':')?;
-    let (remote_ip, remote_port) = columns.next()?.split_once(':')?;
-    let state = columns.next()?;
-    if state != SYN_SENT || local_ip != remote_ip {
-        return None;
-    }
-    u16::from_str_radix(remote_port, 16).ok()
+#[cfg(not(target_os = "linux"))]
+fn is_dialled(_: &[u16]) -> bool {
+    false
 }
 
 #[cfg(all(test, target_os = "linux"))]

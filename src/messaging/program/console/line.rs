@@ -12,7 +12,7 @@ use crate::mqtt::packet::{ProtocolLevel, Publish};
 use crate::mqtt::{Filter, Message, QoS, Topic};
 use crate::program::limits::KEEP_ALIVE;
 use crate::program::{ConnectOptions, Link};
-use crate::text::{hex, shortened, visible};
+use crate::text::{shortened, visible};
 
 /// The most characters of a message that are printed.
 const MAX_PRINTED: usize = 2_000;
@@ -216,7 +216,7 @@ impl Subscriber {
                 Some('q') => publish.qos.level().to_string(),
                 Some('r') => u8::from(publish.retain).to_string(),
                 Some('l') => publish.payload.len().to_string(),
-                Some('x') => hex(start),
+                Some('x') => hex::encode(start),
                 _ => letter.to_string(),
             };
         }

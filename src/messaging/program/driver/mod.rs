@@ -42,9 +42,8 @@ use self::http::HttpTask;
 use self::session_client::SessionClient;
 use super::limits::Limits;
 use super::session::Session;
-use super::{ConnectOptions, Event, Input, Link, Output, Program, ProgramState, Token};
+use super::{Event, Input, Output, Program, ProgramState, Token};
 use crate::mqtt::Message;
-use crate::mqtt::packet::ProtocolLevel;
 use crate::mqtt::{ClientId, Filter, QoS};
 use crate::net::RetainedQuery;
 use crate::os::freeze::FreezeGate;
@@ -87,21 +86,6 @@ pub enum ClientKind {
 /// Outside a tokio runtime.
 #[must_use = "a dropped handle kills the program"]
 pub fn spawn(
-    limits: Limits,
-    program: Box<dyn Program>,
-    session: ConnectOptions,
-    link: Link,
-    addresses: watch::Receiver<Vec<SocketAddr>>,
-    clock: impl Fn() -> Duration + Send + 'static,
-    report: impl FnMut(Report) + Send + 'static,
-) -> Handle {
-    let kind =
-        if session.level == ProtocolLevel::V5 { ClientKind::Session } else { ClientKind::Rumqttc };
-    spawn_session(limits, program, Session::new(session, link), kind, addresses, clock, report)
-}
-
-/// As [`spawn`], with the keep-alive interval and the expiry of `session`.
-pub fn spawn_session(
     limits: Limits,
     program: Box<dyn Program>,
     session: Session,

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{Command as Order, Handle, spawn};
+use super::{ClientKind, Command as Order, Handle, Session, spawn};
 use crate::os::ports::free_address;
 use crate::program::client::CLIENT;
 use crate::program::sensors::{CARD1, CARD2, DISPLAY};
@@ -67,7 +67,15 @@ impl Mosquitto {
         let session = setup.facts.session.clone();
         let link = Link::default();
         let program = setup.start(seed, None);
-        spawn(link.limits(), program, session, link, address, move || start.elapsed(), |_| {})
+        spawn(
+            link.limits(),
+            program,
+            Session::new(session, link),
+            ClientKind::Rumqttc,
+            address,
+            move || start.elapsed(),
+            |_| {},
+        )
     }
 }
 

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::peer::{
     CONNACK, CONNECT, DISCONNECT, LIMIT, PUBCOMP, PUBREC, PUBREL, Peer, SUBACK, SUBSCRIBE,
 };
-use super::{Command, Handle, Limits, Report, spawn};
+use super::{ClientKind, Command, Handle, Limits, Report, Session, spawn};
 use crate::mqtt::{ClientId, Filter, Message, QoS, Topic};
 use crate::net::RetainedQuery;
 use crate::program::limits::{LIMITS, MAX_IN_FLIGHT};
@@ -120,7 +120,12 @@ impl Bench {
             ConnectOptions { client_id: ClientId::new("probe"), ..ConnectOptions::default() };
         let link = Link::default();
         let clock = move || start.elapsed();
-        let handle = spawn(limits, probe, session, link, seen, clock, report);
+        let kind = if session.level == crate::mqtt::packet::ProtocolLevel::V5 {
+            ClientKind::Session
+        } else {
+            ClientKind::Rumqttc
+        };
+        let handle = spawn(limits, probe, Session::new(session, link), kind, seen, clock, report);
         Self { listener, addresses, handle, inputs, reports }
     }
 

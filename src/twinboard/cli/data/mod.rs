@@ -34,7 +34,6 @@ use twinboard_execution::world::live::data::{
     Data, DataError, error, exact_time, free_name, last_change, move_folder, subfolders,
 };
 use twinboard_messaging::os::private;
-use twinboard_messaging::text::hex;
 
 use self::owner::{Owner, Record};
 
@@ -70,7 +69,7 @@ impl DataRoot {
             Some(path) if !self.is_by_name => {
                 let start: String = name(path).chars().take(MAX_NAME).collect();
                 let hash = Sha256::digest(path.as_os_str().as_encoded_bytes());
-                Data::named(&self.path, &format!("{start}-{}", hex(&hash[..6])))
+                Data::named(&self.path, &format!("{start}-{}", hex::encode(&hash[..6])))
             }
             _ => Data::named(&self.path, &owner.name),
         }

@@ -28,7 +28,6 @@ use twinboard_configuration::files::save::in_place::forget;
 use twinboard_execution::world::live::data::{
     Data, DataError, copy_folder, error, free_name, last_change, move_folder, subfolders,
 };
-use twinboard_messaging::text::hex;
 
 use crate::cli::data::DataRoot;
 use crate::cli::data::owner::{Owner, Record};
@@ -262,5 +261,5 @@ fn digest(folder: &Folder) -> String {
             hasher.update(format!("{name}\0{text}\0").as_bytes());
         }
     }
-    hex(&hasher.finalize()[..8])
+    hex::encode(&hasher.finalize()[..8])
 }

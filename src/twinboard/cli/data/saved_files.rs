@@ -8,7 +8,6 @@ use sha2::{Digest, Sha256};
 use twinboard_configuration::files::folder::transaction::real;
 use twinboard_configuration::files::folder::{Folder, is_scenario};
 use twinboard_execution::world::live::data::{Data, json};
-use twinboard_messaging::text::hex;
 
 use super::owner::Record;
 
@@ -55,7 +54,7 @@ fn digests(folder: &Path, files: impl IntoIterator<Item = PathBuf>) -> Digests {
     let with_digest = |file: PathBuf| {
         let bytes = std::fs::read(folder.join(&file)).ok();
         // A short digest is enough to see a change, and tells little about a password in the file.
-        (file, bytes.map(|bytes| hex(&Sha256::digest(bytes)[..4])))
+        (file, bytes.map(|bytes| hex::encode(&Sha256::digest(bytes)[..4])))
     };
     files.into_iter().map(with_digest).collect()
 }

@@ -18,6 +18,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 use crossbeam_channel::bounded;
+use strum::IntoEnumIterator;
 use twinboard_configuration::conf::scenario::SCENARIO_FILE;
 use twinboard_configuration::files::discover::add_env_file_to;
 use twinboard_configuration::files::folder::Folder;
@@ -102,10 +103,9 @@ Examples:
   twinboard test --listen 0.0.0.0:1883";
 
 fn trial_parser() -> impl TypedValueParser<Value = Trial> {
-    let names = Trial::ALL.map(|trial| PossibleValue::new(trial.name()).help(trial.to_string()));
-    PossibleValuesParser::new(names).try_map(|name| {
-        Trial::ALL.into_iter().find(|trial| trial.name() == name).ok_or("no such trial")
-    })
+    let names = Trial::iter().map(|trial| PossibleValue::new(trial.name()).help(trial.to_string()));
+    PossibleValuesParser::new(names)
+        .try_map(|name| Trial::iter().find(|trial| trial.name() == name).ok_or("no such trial"))
 }
 
 fn message(text: &str) -> Result<Message, String> {
@@ -249,7 +249,7 @@ impl Test {
         };
         let plan = Plan::new(
             Subject { board: HostName::new(BOARD), who },
-            Trial::ALL.into_iter().filter(is_chosen),
+            Trial::iter().filter(is_chosen),
         );
         if plan.trials.is_empty() {
             bail!(

@@ -18,7 +18,7 @@ use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_execution::report::html::escape;
-use twinboard_messaging::text::{hex, visible, with_slashes};
+use twinboard_messaging::text::{visible, with_slashes};
 
 use super::unlisted_pages;
 use super::{FILES, gzip, handout_in, read, url_fragment, with_data};
@@ -67,7 +67,7 @@ fn page_list(files: &Files) -> PageList {
 }
 
 fn digest(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
+    hex::encode(Sha256::digest(bytes))
 }
 
 fn read_page_list(output: &Path) -> anyhow::Result<PageList> {

@@ -4,6 +4,7 @@
 
 use egui::Ui;
 use lucide_icons::Icon;
+use strum::IntoEnumIterator;
 use twinboard_execution::run::trials::{Grade, Next, Plan, Subject, Tester, Trial, Who};
 use twinboard_execution::trace::names;
 use twinboard_messaging::text::capitalized;
@@ -61,7 +62,7 @@ impl Testing {
             let test = test.of(&format!("the client {}", part.name())).hint(hint);
             let mut trials = Vec::new();
             if test.enabled(!is_playing).clicked(ui) {
-                trials.extend(Trial::ALL.into_iter().filter(|trial| is_harmless(*trial)));
+                trials.extend(Trial::iter().filter(|trial| is_harmless(*trial)));
             }
             if subject.program().is_some() {
                 let hint = "Publish unexpected messages on the topics to which it subscribes. \

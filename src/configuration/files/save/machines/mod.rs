@@ -23,7 +23,7 @@ mod writer;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use self::pins::PinScript;
@@ -183,22 +183,6 @@ impl Folder {
         security.complete(with_tls.map(|machine| machine.address.host))?;
         Arc::make_mut(&mut self.home).security = security;
         Ok(())
-    }
-
-    /// Writes all files to a new or empty folder, with those for the machines that `scenario.toml`
-    /// names. With `is_secure`, their brokers get passwords, and TLS with new certificates.
-    ///
-    /// # Errors
-    /// As [`Folder::save_as`], and when the secrets cannot be made.
-    pub fn save_for_machines(&self, path: &Path, is_secure: bool) -> Result<(), String> {
-        let mut folder = self.clone();
-        if is_secure {
-            let mut security = self.home.security.clone();
-            security.has_passwords = true;
-            security.tls = Tls::New;
-            folder.secure(security)?;
-        }
-        folder.with_machine_files().save_as(path)
     }
 
     /// All files that *Save as…* writes.

@@ -11,6 +11,7 @@ mod targets;
 
 use std::time::Duration;
 
+use strum::IntoEnumIterator;
 use twinboard_configuration::system::{Action, HostName, NodeName};
 use twinboard_messaging::mqtt::{Message, QoS, Topic};
 
@@ -44,7 +45,7 @@ fn plan() -> Plan {
         is_thorough: true,
         sees_closed_ports: true,
         command: Some(command),
-        ..Plan::new(subject, Trial::ALL)
+        ..Plan::new(subject, Trial::iter())
     }
 }
 
@@ -336,9 +337,12 @@ fn an_answer_on_a_regular_topic_is_found_by_its_time() {
 
 #[test]
 fn a_persistent_session_under_a_random_id_is_found_once_by_any_trial() {
-    for trials in
-        [&Trial::ALL[..], &[Trial::Reset], &[Trial::Kill], &[Trial::Restart, Trial::Payloads]]
-    {
+    for trials in [
+        &Trial::iter().collect::<Vec<_>>()[..],
+        &[Trial::Reset],
+        &[Trial::Kill],
+        &[Trial::Restart, Trial::Payloads],
+    ] {
         for (habit, count) in [(Habit::RandomId, 1), (Habit::TwoConnections, 0)] {
             let results = play(Plan { trials: trials.to_vec(), ..plan() }, paho(habit));
             let found = results
@@ -452,7 +456,7 @@ fn what_was_not_decided_does_not_pass() {
 
 #[test]
 fn a_will_that_equals_the_state_of_the_program_is_not_stale() {
-    let trials = Trial::ALL.into_iter().filter(|trial| *trial != Trial::Restore).collect();
+    let trials = Trial::iter().filter(|trial| *trial != Trial::Restore).collect();
     let off = play(Plan { command: None, trials, ..plan() }, paho(Habit::WillIsOff));
     assert_eq!(first_finding(&off), "");
     assert!(off.not_checked().expect("a list").contains("replaces its will on lamp/state"));
@@ -482,7 +486,7 @@ fn no_single_trial_fails_a_slow_program_that_the_full_test_passes() {
         (Habit::StatusWithReadings, [15, 20, 30]),
     ] {
         for period in periods.map(Duration::from_secs) {
-            for plan in Trial::ALL.map(only).into_iter().chain([plan()]) {
+            for plan in Trial::iter().map(only).chain([plan()]) {
                 let results = play(Plan { command: None, ..plan }, Model { period, ..paho(habit) });
                 let found = first_finding(&results);
                 assert_ne!(results.ruling(), TestRuling::Failed, "{habit:?} {period:?} {found}");

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use strum::IntoEnumIterator;
 use twinboard_messaging::mqtt::Topic;
 
 use super::lamp::Habit;
@@ -11,7 +12,7 @@ use crate::run::trials::{Grade, Next, Plan, Step, Trial};
 
 #[test]
 fn the_other_trials_publish_nothing_without_a_command_and_name_the_gap() {
-    let trials = Trial::ALL.into_iter().filter(|trial| *trial != Trial::Payloads).collect();
+    let trials = Trial::iter().filter(|trial| *trial != Trial::Payloads).collect();
     let without_payloads = Plan { trials, command: None, ..plan() };
     let (results, _) = play_watched(without_payloads, paho(Habit::Wildcard), |next, _, _| {
         assert!(!matches!(next, Next::Send(Step::Publish(_))));

@@ -15,14 +15,16 @@ use crate::gui::widgets::controls;
 pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &BalancerView) {
     controls::part_state(ui, board.power, &view.run);
     controls::remark(ui, format!("Port {} on 127.0.0.1", view.port));
+    #[cfg(feature = "live")]
     if let Some(http) = view.http
         && snapshot.run_status.is_none()
         && Button::new("Status page")
             .icon(Icon::ExternalLink)
             .hint(format!("Port {http}"))
             .clicked(ui)
+        && let Err(error) = open::that_detached(format!("http://127.0.0.1:{http}/status"))
     {
-        ui.ctx().open_url(egui::OpenUrl::new_tab(format!("http://127.0.0.1:{http}/status")));
+        tracing::warn!("the status page cannot be opened in a browser: {error}");
     }
     super::subheading(ui, "Brokers behind it");
     for broker in balancer::brokers(snapshot, view) {
