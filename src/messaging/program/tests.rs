@@ -168,6 +168,18 @@ fn connect_options_and_subscriptions() {
 }
 
 #[test]
+fn a_program_awaits_its_fence_on_each_connection() {
+    let mut bench = Bench::card2();
+    for _ in 0..2 {
+        bench.connect();
+        assert!(bench.state().awaits_fence);
+        bench.return_fence();
+        assert!(!bench.state().awaits_fence);
+        bench.disconnect();
+    }
+}
+
+#[test]
 fn card1_restores_from_its_own_topic_and_then_from_all() {
     let mut bench = Bench::card1();
     assert_eq!(bench.connect(), []);
