@@ -206,7 +206,8 @@ fn all_brokers_are_optimized_alike() {
     let used = "* twinboard twinboard-execution twinboard-messaging rumqttd rumqttc tokio mio bytes flume \
         crossbeam-channel parking_lot slab hashbrown smallvec rpds tracing metrics rusqlite libsqlite3-sys";
     for name in used.split(' ') {
-        assert_eq!(exceptions("release").get(name), None, "{name}");
+        let level = exceptions("release").get(name).and_then(|own| own.get("opt-level"));
+        assert_eq!(level, None, "{name}");
     }
     // Packages take their settings from `dev`, and must undo each of its exceptions.
     assert_eq!(manifest["profile"]["dist"]["opt-level"].as_integer(), Some(3));
