@@ -19,6 +19,7 @@ use twinboard_execution::run::timeline::{Controller, Timeline};
 use twinboard_execution::world::request::Request;
 use twinboard_messaging::broker::password::PasswordHash;
 
+#[cfg(unix)]
 use crate::common::process::free_port;
 
 const SECRET: &str = "S3CRET";

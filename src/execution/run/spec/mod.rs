@@ -59,7 +59,6 @@ pub struct RunSpec {
 
 /// Where the scenario's files are.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[cfg_attr(windows, expect(clippy::large_enum_variant, reason = "a box would break callers"))]
 pub enum Source {
     /// A built-in scenario, by name.
     Builtin(String),
