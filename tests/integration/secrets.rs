@@ -334,10 +334,11 @@ fn no_export_has_a_planted_secret() {
     }
     let show_conf = "run mine --data data --engine edge=mosquitto --show-conf edge";
     let mut command = Command::new(env!("CARGO_BIN_EXE_twinboard"));
-    let conf =
-        command.current_dir(root).args(show_conf.split(' ')).output().expect("a start").stdout;
-    assert!(String::from_utf8_lossy(&conf).contains("remote_username redacted-"));
-    assert_has_no_secret(show_conf, &conf);
+    let shown = command.current_dir(root).args(show_conf.split(' ')).output().expect("a start");
+    assert!(String::from_utf8_lossy(&shown.stdout).contains("remote_username redacted-"));
+    assert_has_no_secret(show_conf, &shown.stdout);
+    // Warnings are for the owner of the files, and one names a user of the hub's ACL.
+    assert!(!String::from_utf8_lossy(&shown.stderr).contains("PlantedToken"));
     assert_files_have_no_secret(&root.join("out"));
     let read = |name: &str| unpacked(&fs::read(root.join("out").join(name)).expect("a file"));
     assert!(read("site/mine/index.html").contains("# twinboard: allow open-listener"));

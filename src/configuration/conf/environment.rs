@@ -25,6 +25,7 @@ use twinboard_messaging::broker::transport::{
 use twinboard_messaging::broker::{Access, AccessRules, Address, BridgeSettings, Transport, http};
 use twinboard_messaging::mqtt::{BridgeRule, BridgeRules, ClientId, Direction, QoS, Topic};
 
+pub(crate) use self::variables::value_of;
 use self::variables::{NAME, Variables, missing, mistake, neither_true_nor_false, not_a_host};
 use super::error::{ConfError, Mistake};
 use super::mosquitto::{Config, DEFAULT_PORT, Listener};

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use twinboard_messaging::broker::Limits;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::mqtt::Direction;
 use twinboard_messaging::program::state::group_digits;
@@ -179,7 +180,15 @@ impl<'a> Losses<'a> {
             Subject::Broker { node, .. }
                 if row.outcome.is_some_and(|outcome| outcome.lost == 0) =>
             {
-                vec![Queue::of(&self.system.nodes[*node])]
+                let node = &self.system.nodes[*node];
+                if node.conf.settings.limits.has_long_queues() {
+                    let amount = Limits::LONG_QUEUE_BYTES >> 20;
+                    return vec![(
+                        node.name.clone(),
+                        format!("{amount} MiB for an offline client"),
+                    )];
+                }
+                vec![Queue::of(node)]
             }
             Subject::Broker { .. } => Vec::new(),
             Subject::Bridge { link, ways } => {
@@ -503,10 +512,9 @@ impl Queue {
         }
         let has_old_default =
             conf.image() == Some(Image::V1) && !lines.options.contains_key("max_queued_messages");
-        let messages = if limits.allows_pauses() { 0 } else { limits.max_queued_messages };
         Self {
             broker: name.clone(),
-            messages: if has_old_default { QUEUE_OF_VERSION_1 } else { messages },
+            messages: if has_old_default { QUEUE_OF_VERSION_1 } else { limits.max_queued_messages },
             bytes: limits.max_queued_bytes,
             is_assumed: false,
             like_mosquitto: limits.like_mosquitto,

@@ -122,12 +122,12 @@ impl LoadContext<'_> {
 
     /// The processor time of all brokers so far.
     pub(crate) fn cpu(&self) -> Option<Duration> {
-        self.target.sum(|id| Some(process_usage::of(id)?.cpu))
+        self.target.sum(process_usage::cpu)
     }
 
     /// The physical memory of all brokers, in bytes.
     pub(crate) fn memory(&self) -> Option<u64> {
-        self.target.sum(|id| Some(process_usage::of(id)?.memory))
+        self.target.sum(|id| Some(process_usage::memory(id)?.now))
     }
 
     /// Polls until this connection receives a packet of this kind. For a CONNACK, returns how many

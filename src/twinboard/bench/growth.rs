@@ -168,7 +168,7 @@ impl GrowthBench {
                 drop(started);
             }
             process = start()?;
-            let memory = process_usage::of(process.id()).map(|usage| usage.memory);
+            let memory = process_usage::memory(process.id()).map(|memory| memory.now);
             let spread = Spread::of(times).unwrap_or(Spread { median: 0.0, min: 0.0, max: 0.0 });
             push(Point {
                 count,

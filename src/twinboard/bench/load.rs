@@ -141,7 +141,7 @@ impl Load {
             Kind::Flood => flood::run(context),
             Kind::Idle => idle::run(context),
         };
-        let peak_memory_bytes = context.target.sum(|id| Some(process_usage::of(id)?.peak_memory));
+        let peak_memory_bytes = context.target.sum(|id| Some(process_usage::memory(id)?.peak));
         Ok(LoadResult { peak_memory_bytes, ..result? })
     }
 

@@ -115,7 +115,7 @@ pub(super) fn not_a_host(name: &str) -> Mistake {
 }
 
 /// The value without the quotes and blanks around it, and without a comment.
-fn value_of(raw: &str) -> &str {
+pub(crate) fn value_of(raw: &str) -> &str {
     quoted(raw).unwrap_or_else(|| without_comment(raw).trim())
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::conf::characters::MARK;
+use crate::conf::environment::value_of;
 use crate::conf::secrets::Secrets;
 use crate::conf::text_file;
 
@@ -20,11 +21,17 @@ impl Variables {
     /// Parses the `NAME=VALUE` lines of a `.env` file. A value may use the variables above it.
     pub(crate) fn parse(text: &str) -> Self {
         let mut variables = Self([("PWD".to_owned(), ".".to_owned())].into());
-        for Assignment { name, value, is_literal } in assignments(text) {
-            let value = if is_literal { value.to_owned() } else { variables.fill(value) };
-            variables.0.insert(name.to_owned(), value);
+        for assignment in assignments(text) {
+            variables.assign(&assignment);
         }
         variables
+    }
+
+    /// Sets a variable, and returns its value.
+    fn assign(&mut self, &Assignment { name, value, is_literal }: &Assignment<'_>) -> String {
+        let value = if is_literal { value.to_owned() } else { self.fill(value) };
+        self.0.insert(name.to_owned(), value.clone());
+        value
     }
 
     /// Adds the variables of an outer project, which win.
@@ -88,16 +95,10 @@ struct Assignment<'a> {
 
 fn assignments(text: &str) -> impl Iterator<Item = Assignment<'_>> {
     let lines = text.trim_start_matches(MARK).lines();
-    lines.filter_map(|line| line.split_once('=')).map(|(name, value)| {
-        let value = value.trim();
-        let quoted = ['"', '\'']
-            .into_iter()
-            .find_map(|quote| value.strip_prefix(quote)?.split(quote).next());
-        Assignment {
-            name: name.trim().trim_start_matches("export "),
-            value: quoted.unwrap_or_else(|| value.split(" #").next().unwrap_or_default().trim()),
-            is_literal: value.starts_with('\''),
-        }
+    lines.filter_map(|line| line.split_once('=')).map(|(name, written)| Assignment {
+        name: name.trim().trim_start_matches("export "),
+        value: value_of(written),
+        is_literal: written.trim_start().starts_with('\''),
     })
 }
 
@@ -108,14 +109,16 @@ pub fn add_env_file_to(secrets: &mut Secrets, folder: &Path) {
     if path.is_file()
         && let Ok(text) = text_file::read(&path)
     {
-        // Not each program replaces the variables in a value.
-        let as_written = assignments(&text).map(|it| (it.name.to_owned(), it.value.to_owned()));
-        for (name, value) in as_written.chain(Variables::parse(&text).0) {
-            secrets.add_unlisted(&value);
-            // Other values may be topics or their levels, which reports need.
-            let name = name.to_uppercase();
-            if ["PASS", "SECRET", "TOKEN", "KEY"].iter().any(|word| name.contains(word)) {
-                secrets.password(&value);
+        let mut variables = Variables::default();
+        for assignment in assignments(&text) {
+            let name = assignment.name.to_uppercase();
+            // Not each program replaces the variables in a value.
+            for value in [assignment.value, &variables.assign(&assignment)] {
+                secrets.add_unlisted(value);
+                // Other values may be topics or their levels, which reports need.
+                if ["PASS", "SECRET", "TOKEN", "KEY"].iter().any(|word| name.contains(word)) {
+                    secrets.password(value);
+                }
             }
         }
     }

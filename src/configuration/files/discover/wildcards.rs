@@ -26,8 +26,13 @@ pub(super) fn expand(tree: &Tree, start: &Path, pattern: &str) -> Vec<PathBuf> {
 }
 
 fn matches(pattern: &str, name: &str) -> bool {
-    // Go negates a class with `^`, and gives `**` no meaning of its own.
-    let pattern = pattern.replace("[^", "[!").replace("**", "*");
+    let mut pattern = pattern.to_owned();
+    // Go gives `**` no meaning of its own.
+    while pattern.contains("**") {
+        pattern = pattern.replace("**", "*");
+    }
+    // Go negates a class with `^`, and glob with `!`. No name has a `/`, so it may stand first instead.
+    let pattern = pattern.replace("[!", "[/!").replace("[^", "[!");
     glob::Pattern::new(&pattern).is_ok_and(|pattern| pattern.matches(name))
 }
 
@@ -50,6 +55,12 @@ mod tests {
             ("a*b*c", "abxbc", true),
             ("x*", "a", false),
             ("**.conf", "a.conf", true),
+            ("***", "a", true),
+            ("a*****c", "abc", true),
+            ("[!a]", "a", true),
+            ("[!a]", "!", true),
+            ("[!a]", "b", false),
+            ("[^!]", "b", true),
         ] {
             assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
         }

@@ -1,11 +1,9 @@
 //! What a broker queues for a bridge that is not connected, and whether a lazy bridge then connects.
 
+use twinboard_messaging::broker::Limits;
 use twinboard_messaging::mqtt::{Direction, QoS};
 
 use crate::lint::system::{Link, System};
-
-/// About this many fit into the 64 MiB that Twinboard's broker queues for a client by default.
-const SMALL_MESSAGES_FOR_CLIENT: usize = 250_000;
 
 /// Whether the sender queues a message with this QoS while the bridge is not connected.
 pub(super) fn queues(system: &System, link: &Link<'_>, direction: Direction, qos: QoS) -> bool {
@@ -29,8 +27,8 @@ pub(super) fn queue_length(system: &System, link: &Link<'_>, direction: Directio
     let is_bridge = direction == Direction::Out || link.is_known_as_bridge();
     let length = if is_bridge && !limits.like_mosquitto {
         limits.max_queued_for_bridge
-    } else if limits.allows_pauses() {
-        SMALL_MESSAGES_FOR_CLIENT
+    } else if limits.has_long_queues() {
+        Limits::LONG_QUEUE_BYTES / Limits::MESSAGE_BYTES
     } else {
         limits.max_queued_messages
     };

@@ -109,15 +109,10 @@ impl Broker {
         options: DeliveryOptions,
         ready: bool,
     ) -> OfferResult {
-        let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
-        let limits = &self.settings.limits;
         // The longer queue for a client that is expected back after a restart is temporary.
-        outgoing.awaits_backlog &= self.now < self.clients_return_until;
-        let size = numbered.message.size_bytes();
-        if options.refusable && outgoing.is_full(limits, &commits.buffer.message_refs, size) {
-            for (numbered, qos) in outgoing.drop_expired(self.now, &mut commits) {
-                self.drop_message(key, &numbered, qos, DropReason::Expired);
-            }
+        self.sessions[key].outgoing.awaits_backlog &= self.now < self.clients_return_until;
+        if options.refusable {
+            self.make_room(key, numbered.message.size_bytes());
         }
         let (outgoing, mut commits) = self.sessions[key].outgoing_and_commits(&mut self.commits);
         let limits = &self.settings.limits;
@@ -125,6 +120,25 @@ impl Broker {
         self.has_full_link |=
             matches!(result, OfferResult::Queued) && outgoing.is_full_link(limits, false);
         result
+    }
+
+    /// Drops expired messages until the session's queue has room for `size` bytes, or none is left.
+    fn make_room(&mut self, key: SessionKey, size: usize) {
+        let has_room = |broker: &Self| {
+            let held = &broker.commits.message_refs;
+            !broker.sessions[key].outgoing.is_full(&broker.settings.limits, held, size)
+        };
+        while !has_room(self) {
+            let (outgoing, mut commits) =
+                self.sessions[key].outgoing_and_commits(&mut self.commits);
+            let expired = outgoing.drop_expired(self.now, &mut commits);
+            if expired.is_empty() {
+                return;
+            }
+            for (numbered, qos) in expired {
+                self.drop_message(key, &numbered, qos, DropReason::Expired);
+            }
+        }
     }
 
     /// Drops a message. If it is retained, a bridge gets it again at its next connect.
@@ -159,7 +173,7 @@ impl Broker {
         let outgoing = &session.outgoing;
         let size = numbered.message.size_bytes();
         let queues_qos0 = limits.queue_qos0_messages && session.persistent;
-        let is_paused = (!ready || outgoing.has_qos_0()) && limits.allows_pauses();
+        let is_paused = (!ready || outgoing.has_qos_0()) && limits.has_long_queues();
         let pauses = conn.is_some() && (is_paused || self.backlog.holds(numbered));
         if pauses && outgoing.is_full_for_qos_0(size) {
             return self.drop_and_mark_missed(key, numbered, qos, DropReason::SlowReader);

@@ -189,9 +189,14 @@ pub struct Limits {
 pub(super) const DEFAULT_QUEUED_MESSAGES: usize = 1000;
 
 impl Limits {
-    /// Whether a client gets a long queue if it *pauses*: it is offline, or does not read for a
-    /// while. That is so unless the config file sets a limit.
-    pub fn allows_pauses(&self) -> bool {
+    /// The size limit of a [long queue](Self::has_long_queues).
+    pub const LONG_QUEUE_BYTES: usize = 64 << 20;
+    /// What a message needs there besides its topic and its payload, about.
+    pub const MESSAGE_BYTES: usize = 256;
+
+    /// Whether a client gets a *long queue* while it is offline, or *pauses*: it is connected, and
+    /// does not read. That is so unless the config file sets a limit.
+    pub fn has_long_queues(&self) -> bool {
         let queues = (self.max_queued_messages, self.max_queued_for_bridge, self.max_queued_bytes);
         queues == (DEFAULT_QUEUED_MESSAGES, peer::MAX_QUEUED, 0) && self.waits_for_subscribers()
     }

@@ -120,11 +120,7 @@ impl Bench {
             ConnectOptions { client_id: ClientId::new("probe"), ..ConnectOptions::default() };
         let link = Link::default();
         let clock = move || start.elapsed();
-        let kind = if session.level == crate::mqtt::packet::ProtocolLevel::V5 {
-            ClientKind::Session
-        } else {
-            ClientKind::Rumqttc
-        };
+        let kind = ClientKind::Rumqttc;
         let handle = spawn(limits, probe, Session::new(session, link), kind, seen, clock, report);
         Self { listener, addresses, handle, inputs, reports }
     }

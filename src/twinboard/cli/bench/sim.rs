@@ -101,11 +101,11 @@ fn measure_ten_minutes(system: &Arc<System>) -> anyhow::Result<World> {
 
 fn measure_copies(world: &World) {
     let process = std::process::id();
-    let before = process_usage::of(process).map(|usage| usage.memory);
+    let before = process_usage::memory(process).map(|memory| memory.now);
     let started = Instant::now();
     let copies: Vec<World> = (0..COPIES).map(|_| world.clone()).collect();
     let micros = started.elapsed().as_secs_f64() * 1e6 / to_f64(COPIES);
-    let after = process_usage::of(process).map(|usage| usage.memory);
+    let after = process_usage::memory(process).map(|memory| memory.now);
     let each = before.zip(after).map(|(before, after)| after.saturating_sub(before) / COPIES);
     drop(copies);
     let memory = each.map_or_else(|| "unknown".to_owned(), |bytes| format!("{} kB", bytes / 1024));

@@ -39,8 +39,8 @@ impl LongRun {
             while let Some(must_end) = weak_must_end.upgrade()
                 && let Some(is_too_large) = weak_is_too_large.upgrade()
             {
-                if process_usage::of(std::process::id())
-                    .is_some_and(|usage| usage.memory > max_memory)
+                if process_usage::memory(std::process::id())
+                    .is_some_and(|memory| memory.now > max_memory)
                 {
                     is_too_large.store(true, Ordering::Relaxed);
                     must_end.store(true, Ordering::Relaxed);

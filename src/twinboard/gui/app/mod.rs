@@ -381,11 +381,7 @@ impl App {
                 ctx.send_viewport_cmd_to(ViewportId::ROOT, ViewportCommand::Focus);
             }
             AppRequest::AddClient(host) => self.lab.add_client(&host, &self.outbox),
-            AppRequest::WorldIsBusy => {
-                let text = "too many commands are waiting, so the last one was not sent. \
-                            Try again in a moment";
-                self.lab.command_failed(text.to_owned());
-            }
+            AppRequest::Failed(why) => self.lab.command_failed(why),
         }
     }
 

@@ -17,6 +17,8 @@ use twinboard_execution::world::request::{LiveRequest, Request};
 
 /// How long to wait until a busy world takes the last command.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
+const WORLD_IS_BUSY: &str =
+    "too many commands are waiting, so the last one was not sent. Try again in a moment";
 
 /// What a window asks of the application, not of the world.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,8 +39,8 @@ pub(crate) enum AppRequest {
     Step(Step),
     /// Show the Lab's list of keys.
     Help,
-    /// A request was not sent, because too many wait for the world.
-    WorldIsBusy,
+    /// Show why the user's last action had no effect.
+    Failed(String),
 }
 
 /// What the user does with the packet that waits in slow motion.
@@ -120,7 +122,9 @@ impl Outbox {
     pub(crate) fn send_unasked(&self, request: Request) -> bool {
         match self.world.try_send(request) {
             Ok(()) => return true,
-            Err(TrySendError::Full(_)) => self.request(AppRequest::WorldIsBusy),
+            Err(TrySendError::Full(_)) => {
+                self.request(AppRequest::Failed(WORLD_IS_BUSY.to_owned()));
+            }
             // The windows close by themselves after the world has ended.
             Err(TrySendError::Disconnected(_)) => tracing::debug!("the world has ended already"),
         }
@@ -186,7 +190,8 @@ mod tests {
         assert!(requests.try_recv().is_err());
         outbox.send(Command::Console("mosquitto_sub -t a -u ann -P secret".into()));
         outbox.send(LiveRequest::Decline);
-        assert_eq!(requests.try_iter().collect::<Vec<_>>(), [const { AppRequest::WorldIsBusy }; 2]);
+        let failed = AppRequest::Failed(WORLD_IS_BUSY.to_owned());
+        assert_eq!(requests.try_iter().collect::<Vec<_>>(), [failed.clone(), failed]);
         assert_eq!(commands.try_iter().count(), 1);
         drop(commands);
         outbox.send(Command::FreshStart);

@@ -1,7 +1,7 @@
 //! How many messages a session may have in flight (its *window*), and how many in its queue.
 //!
-//! The queue is longer for a link to another broker, and for a client that
-//! [pauses](Limits::allows_pauses) or is offline. `stage` and `miscount` exist only to imitate mosquitto.
+//! The queue is longer for a link to another broker, and [by default](Limits::has_long_queues)
+//! for a client. `stage` and `miscount` exist only to imitate mosquitto.
 
 use super::Outgoing;
 use crate::broker::bridges::peer;
@@ -18,13 +18,9 @@ const MAX_IN_FLIGHT: usize = u16::MAX as usize - 15;
 
 /// How many times as much may wait for a bridge or a peer if other brokers have sent it.
 const LINK_RESERVE: usize = 2;
-/// The size limit for the queue of a client, unless the config file sets a limit.
-const PAUSE_BYTES: usize = 64 << 20;
 /// While a broker's messages need more memory than this, an offline client has only the default
 /// queue of mosquitto. Otherwise, many clients that never return could fill the machine.
-const OFFLINE_BYTES: usize = 4 * PAUSE_BYTES;
-/// What a message in that queue needs besides its topic and its payload, about.
-const MESSAGE_BYTES: usize = 256;
+const CROWDED_BYTES: usize = 4 * Limits::LONG_QUEUE_BYTES;
 /// Largest queue limit for flow control, in bytes; also used where `max_queued_bytes` is 0.
 const DEFAULT_QUEUED_BYTES: usize = 2 << 20;
 
@@ -96,15 +92,15 @@ impl Outgoing {
     /// Whether the queue has no room for a message of `more_bytes`. The limits are
     /// `max_queued_messages` and `max_queued_bytes`, where 0 means none. They are higher for a
     /// client that is expected back after a restart, for one that moves to another node, for a link,
-    /// and for a client that pauses. `held` has all messages of the broker.
+    /// and for a long queue. `held` has all messages of the broker.
     pub(crate) fn is_full(&self, limits: &Limits, held: &MessageRefs, more_bytes: usize) -> bool {
         let (max_messages, max_bytes) = if self.awaits_backlog || self.is_moving {
             (peer::MAX_QUEUED, 0)
         } else if let Some(limit) = self.limit_of_link(limits) {
             (limit * LINK_RESERVE, limits.max_queued_bytes)
-        } else if limits.allows_pauses() {
-            let is_too_long = self.pause_bytes() + more_bytes > PAUSE_BYTES;
-            let is_crowded_out = !self.is_connected && held.is_full(OFFLINE_BYTES, more_bytes);
+        } else if limits.has_long_queues() {
+            let is_too_long = self.memory_bytes() + more_bytes > Limits::LONG_QUEUE_BYTES;
+            let is_crowded_out = !self.is_connected && held.is_full(CROWDED_BYTES, more_bytes);
             return self.queued.len() >= DEFAULT_QUEUED_MESSAGES && (is_too_long || is_crowded_out);
         } else {
             (limits.max_queued_messages, limits.max_queued_bytes)
@@ -123,12 +119,12 @@ impl Outgoing {
 
     /// Whether a client that pauses has no room for a message of QoS 0. Half of its queue is kept for the others.
     pub(crate) fn is_full_for_qos_0(&self, more_bytes: usize) -> bool {
-        self.pause_bytes() + more_bytes > PAUSE_BYTES / 2
+        self.memory_bytes() + more_bytes > Limits::LONG_QUEUE_BYTES / 2
     }
 
-    /// The estimated memory of the queue, which [`PAUSE_BYTES`] limits.
-    fn pause_bytes(&self) -> usize {
-        self.queue_size.bytes + self.queued.len() * MESSAGE_BYTES
+    /// The estimated memory of the queue, which [`Limits::LONG_QUEUE_BYTES`] limits.
+    fn memory_bytes(&self) -> usize {
+        self.queue_size.bytes + self.queued.len() * Limits::MESSAGE_BYTES
     }
 
     /// Whether another broker is at the other side.

@@ -236,7 +236,8 @@ impl Outgoing {
         self.queued.front().filter(|_| self.to_resend.is_empty()).map(|item| &item.numbered)
     }
 
-    /// Removes expired messages from the queue to make room, and returns them.
+    /// Removes expired messages from the queue to make room, and returns them. If the oldest have
+    /// expired, it removes only those, because a search of a long queue takes time.
     pub(crate) fn drop_expired(
         &mut self,
         now: Duration,
@@ -244,7 +245,6 @@ impl Outgoing {
     ) -> Vec<(NumberedMessage, QoS)> {
         let has_expired =
             |item: &PendingDelivery| item.numbered.message.expires_at.is_some_and(|at| at <= now);
-        // A long queue is searched only if its oldest messages make no room.
         let oldest = self.queued.iter().take_while(|item| has_expired(item)).count();
         let mut expired: Vec<_> = (0..oldest).filter_map(|_| self.pop_queued()).collect();
         if expired.is_empty() && self.queue_size.first_expiry.is_some_and(|at| at <= now) {

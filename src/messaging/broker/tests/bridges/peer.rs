@@ -77,7 +77,9 @@ fn a_peer_gets_only_what_did_not_come_from_a_peer() {
 
 #[test]
 fn a_peer_has_higher_limits_than_clients() {
-    let (mut bench, _, other) = between_peers();
+    let mut bench = TestBench::with(|settings| settings.limits.max_queued_messages = 2000);
+    let other = bench.connect5("other", KEEP_SESSION, TO_PEER);
+    bench.subscribe5(other, "#", Q2, &[]);
     bench.cut(other);
     let away = bench.connect("away", KEEP_SESSION);
     bench.subscribe(away, "#", Q1);
@@ -92,7 +94,7 @@ fn a_peer_has_higher_limits_than_clients() {
     let queued: Vec<_> =
         queued.map(|session| (session.client.to_string(), session.queued)).collect();
     assert!(queued.contains(&("other".to_owned(), 3000)), "{queued:?}");
-    assert!(queued.contains(&("away".to_owned(), 3000)), "{queued:?}");
+    assert!(queued.contains(&("away".to_owned(), 2000)), "{queued:?}");
 }
 
 /// Retained messages have a version, which only peers see. It has the QoS of the publisher, because

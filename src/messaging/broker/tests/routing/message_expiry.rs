@@ -160,6 +160,23 @@ fn expired_messages_make_room_in_a_full_queue() {
 }
 
 #[test]
+fn a_large_message_gets_the_room_of_all_expired_messages() {
+    let mut bench = TestBench::with(|settings| settings.limits.max_queued_bytes = 1000);
+    let subscriber = bench.connect5("b", CLEAN, &[session_expiry(NEVER)]);
+    bench.subscribe(subscriber, "t", Q1);
+    bench.cut(subscriber);
+    let publisher = bench.connect5("a", CLEAN, &[]);
+    let large = "x".repeat(700);
+    bench.publish(publisher, with(publish("t", "small", Q1, 1), &[message_expiry(10)]));
+    bench.publish(publisher, publish("t", "stays", Q1, 1));
+    bench.publish(publisher, with(publish("t", &large, Q1, 1), &[message_expiry(10)]));
+    bench.wait(secs(10));
+    bench.publish(publisher, publish("t", &large, Q1, 1));
+    let subscriber = reconnect(&mut bench);
+    assert_eq!(bench.take_payloads(subscriber), ["stays", &large]);
+}
+
+#[test]
 fn message_can_expire_while_the_window_is_full() {
     let mut bench = TestBench::new();
     let subscriber = bench.connect5("b", CLEAN, &[Property::ReceiveMaximum(1)]);

@@ -8,11 +8,19 @@ use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::snapshot::{BalancerView, HostView};
 use twinboard_messaging::text::{joined, visible};
 
+use crate::gui::context::outbox::Outbox;
 use crate::gui::parts::balancer::{self, Behind};
 use crate::gui::widgets::button::Button;
 use crate::gui::widgets::controls;
 
-pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &BalancerView) {
+#[cfg_attr(not(feature = "live"), expect(unused_variables))]
+pub(super) fn show(
+    ui: &mut Ui,
+    snapshot: &Snapshot,
+    board: &HostView,
+    view: &BalancerView,
+    outbox: &Outbox,
+) {
     controls::part_state(ui, board.power, &view.run);
     controls::remark(ui, format!("Port {} on 127.0.0.1", view.port));
     #[cfg(feature = "live")]
@@ -24,7 +32,8 @@ pub(super) fn show(ui: &mut Ui, snapshot: &Snapshot, board: &HostView, view: &Ba
             .clicked(ui)
         && let Err(error) = open::that_detached(format!("http://127.0.0.1:{http}/status"))
     {
-        tracing::warn!("the status page cannot be opened in a browser: {error}");
+        let why = format!("no browser starts for http://127.0.0.1:{http}/status: {error}");
+        outbox.request(crate::gui::context::outbox::AppRequest::Failed(why));
     }
     super::subheading(ui, "Brokers behind it");
     for broker in balancer::brokers(snapshot, view) {

@@ -195,7 +195,7 @@ fn node(ui: &mut Ui, cx: &ViewContext, host: &HostView, node: &NodeView, outbox:
             None => show_built_in(ui, cx, host, program),
         },
         NodeView::Program(program) => client::show_program(ui, cx, host, program),
-        NodeView::Balancer(view) => balancer::show(ui, cx, host, view),
+        NodeView::Balancer(view) => balancer::show(ui, cx, host, view, outbox),
     }
 }
 
