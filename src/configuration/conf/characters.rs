@@ -2,6 +2,8 @@
 //! are not: typographic quotes, no-break spaces, byte order marks. The parsers use it to explain
 //! why a line that seems correct is refused, as in "column 9 has a tab".
 
+use derive_more::Display;
+
 /// The byte order mark, with which editors on Windows begin a file.
 pub(crate) const MARK: char = '\u{feff}';
 
@@ -10,17 +12,12 @@ pub(super) fn is_typographic_quote(letter: char) -> bool {
 }
 
 /// The description of an *odd* character: one that is invisible, or looks like another one.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Display)]
+#[display("{what}: {advice}")]
 pub struct Odd {
     /// Where the character is and what it is, such as "column 3 has a tab".
     pub what: String,
     pub advice: &'static str,
-}
-
-impl std::fmt::Display for Odd {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}: {}", self.what, self.advice)
-    }
 }
 
 /// What is wrong with the character at this index of its line; none for an ordinary one.

@@ -3,9 +3,9 @@
 //! [`Failure::outcome`] quickly counts what a failure does to the probes. [`Failure::steps`] plays
 //! it in a world, where *What if* and *Why?* show what it does to the system's own programs.
 
-use std::fmt;
 use std::time::Duration;
 
+use derive_more::Display;
 use twinboard_messaging::broker::Settings;
 use twinboard_messaging::cable::CableCommand;
 
@@ -15,7 +15,9 @@ use crate::conf::scenario::{StepAction, StepTarget};
 use crate::system::{BridgeName, Broker, NodeName, Role, System};
 
 /// One failure, with the name of the part that fails. A broker has the name of its board.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// It is displayed as in "broker `hub` is killed".
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{} `{}` {}", self.noun(), self.part(), self.predicate())]
 pub enum Failure {
     /// A broker stops properly, and starts again.
     Restart(String),
@@ -124,13 +126,6 @@ impl Failure {
             Self::Kill(StepTarget::Bridge(_)) | Self::Cut(_) => "bridge",
             Self::PowerLoss(_) => "board",
         }
-    }
-}
-
-/// "broker `hub` is killed".
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} `{}` {}", self.noun(), self.part(), self.predicate())
     }
 }
 

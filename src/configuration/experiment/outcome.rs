@@ -3,6 +3,7 @@
 
 use std::fmt;
 
+use derive_more::Display;
 use twinboard_messaging::broker::event::DropReason;
 
 /// How many messages are queued when a failure ends.
@@ -22,16 +23,20 @@ pub struct Outcome {
 }
 
 /// What became of the retained test message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display)]
 pub enum Retained {
+    #[display("kept")]
     Kept,
     /// An older value has replaced the newest one.
+    #[display("overwritten")]
     Stale,
+    #[display("lost")]
     Lost,
 }
 
 /// The worst that happens to a message that is on the wire when a bridge is cut.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display)]
+#[display(rename_all = "lowercase")]
 pub enum InFlight {
     Delivered,
     Duplicated,
@@ -84,26 +89,6 @@ impl fmt::Display for Outcome {
             parts.push(format!("messages in flight {in_flight}"));
         }
         f.write_str(&parts.join(", "))
-    }
-}
-
-impl fmt::Display for Retained {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Kept => "kept",
-            Self::Stale => "overwritten",
-            Self::Lost => "lost",
-        })
-    }
-}
-
-impl fmt::Display for InFlight {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Delivered => "delivered",
-            Self::Duplicated => "duplicated",
-            Self::Lost => "lost",
-        })
     }
 }
 

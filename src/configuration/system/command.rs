@@ -4,10 +4,10 @@
 //! This file also converts between commands and the steps of a script. A step becomes a command to
 //! be played, and a user's command becomes a step so that a saved run can repeat it.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use twinboard_messaging::cable::CableCommand;
@@ -70,7 +70,8 @@ pub enum Command {
 }
 
 /// An action on a node or a bridge.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Display)]
+#[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
     /// Start, if the node or bridge does not run.
@@ -87,39 +88,19 @@ pub enum Action {
     Thaw,
 }
 
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Start => "start",
-            Self::Stop => "stop",
-            Self::Restart => "restart",
-            Self::Kill => "kill",
-            Self::Freeze => "freeze",
-            Self::Thaw => "thaw",
-        })
-    }
-}
-
 /// A fault of a board's disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[serde(rename_all = "snake_case")]
 pub enum DiskFault {
     /// Every write fails.
+    #[display("it is full")]
     Full,
     /// Each commit takes longer.
+    #[display("each commit takes {ms} ms more")]
     Slow {
         /// The additional time in milliseconds.
         ms: u64,
     },
-}
-
-impl fmt::Display for DiskFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Full => f.write_str("it is full"),
-            Self::Slow { ms } => write!(f, "each commit takes {ms} ms more"),
-        }
-    }
 }
 
 /// The command for a step that is neither a wait nor an edit.

@@ -1,8 +1,7 @@
 //! Says who talks to whom in a trace. Each recorded packet refers to a [`Connection`] between two
 //! [`Endpoint`]s: the *dialer*, which has opened it, and the *target*.
 
-use std::fmt;
-
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use twinboard_configuration::system::name::{CableName, HostName, NodeName};
 use twinboard_configuration::system::{Node, Role, System, Target};
@@ -40,7 +39,8 @@ impl Connection {
 }
 
 /// A sender or receiver of packets. It is a column of a sequence diagram.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display)]
+#[display("{}", self.name())]
 #[serde(rename_all = "snake_case")]
 pub enum Endpoint {
     /// A board's broker.
@@ -90,11 +90,5 @@ impl Endpoint {
             Self::Board(name) => Some(name),
             _ => None,
         }
-    }
-}
-
-impl fmt::Display for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }

@@ -4,16 +4,19 @@
 
 use std::fmt;
 
+use derive_more::Display;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 const CAUSE: &str = "cause: ";
 const ON_HOPS: &str = "on single hops, ";
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
 pub enum Note {
     /// Why something does not work. Reports show these first.
+    #[display("{CAUSE}{_0}")]
     Cause(String),
     /// Counts on each hop what the account counts for each subscriber.
+    #[display("{ON_HOPS}{_0}")]
     OnHops(String),
     Other(String),
 }
@@ -21,16 +24,6 @@ pub enum Note {
 impl Note {
     pub fn cause(why: impl fmt::Display) -> Self {
         Self::Cause(why.to_string())
-    }
-}
-
-impl fmt::Display for Note {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Cause(why) => write!(f, "{CAUSE}{why}"),
-            Self::OnHops(what) => write!(f, "{ON_HOPS}{what}"),
-            Self::Other(text) => f.write_str(text),
-        }
     }
 }
 

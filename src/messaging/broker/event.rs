@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::ids::ConnId;
@@ -187,26 +188,33 @@ pub struct IncomingPacket {
     pub rule: Option<String>,
 }
 
-/// Why a message is sent to a session.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+/// Why a message is sent to a session. It is displayed as the end of the sentence "sent ... to
+/// CLIENT", which is empty in the usual case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, Display)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
     /// It was published, and a subscription matches.
+    #[display("")]
     Live,
     /// It was retained when the session subscribed.
+    #[display(", retained, because it subscribed")]
     Subscribed,
     /// It was retained when a bridge connected.
+    #[display(", retained, because the bridge connected")]
     BridgeConnected,
 }
 
 /// Why a message waits.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, Display)]
 #[serde(rename_all = "snake_case")]
 pub enum WaitReason {
+    #[display("it is not connected")]
     Offline,
     /// The send window is full, other messages wait already, or the message is not computed yet.
+    #[display("too many messages are in flight, or the broker is computing")]
     Window,
     /// The receiver reads more slowly than the broker sends.
+    #[display("it does not read")]
     SlowReader,
 }
 
@@ -214,39 +222,55 @@ pub enum WaitReason {
 pub const BRIDGE_UP: &str = "is connected";
 
 /// Why a session does not get a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display,
+)]
 #[serde(rename_all = "snake_case")]
 pub enum DropReason {
     /// `max_queued_messages` or `max_queued_bytes` is reached.
+    #[display("its queue is full")]
     QueueFull,
     /// The client does not read, and the message has QoS 0.
+    #[display("it does not read")]
     SlowReader,
     /// The client or the bridge has no connection, and the message has QoS 0. This is reported only
     /// with the trace on.
+    #[display("it is offline, and QoS 0 messages are not queued")]
     Away,
     /// The packet would be larger than `max_packet_size` or the receiver allows.
+    #[display("it exceeds a size limit")]
     TooLarge,
     /// A client published under `$SYS`, where only the broker may publish.
     #[serde(rename = "brokers_own")]
+    #[display("only the broker publishes there")]
     ReservedTopic,
     /// The access list does not allow it to the client.
+    #[display("the acl_file does not allow it")]
     NotAllowed,
     /// The public service for which the broker stands does not accept it.
+    #[display("the service does not accept it")]
     Service,
     /// Its Message Expiry Interval has passed.
+    #[display("it has expired")]
     Expired,
     /// The receiver has answered with an error code.
+    #[display("the other side refused it")]
     Refused,
     /// The store fails, or its disk is full.
+    #[display("the store does not take anything")]
     Store,
     /// `memory_limit` is reached.
+    #[display("memory_limit is reached")]
     Memory,
     /// A bridge or a peer is to get it, and their queue is full.
+    #[display("the queue of a bridge is full")]
     BridgeFull,
     /// Its sender has more messages in flight than mosquitto takes.
+    #[display("more are in flight than max_inflight_messages")]
     InFlight,
     /// The session is that of a bridge, and an HTTP request has published the message only for this
     /// broker. This is reported only with the trace on.
+    #[display("its HTTP request names the broker `internal`")]
     Internal,
 }
 
@@ -380,48 +404,5 @@ fn drop_text(message: Option<MessageId>, client: &ClientId, reason: DropReason) 
         }
         (_, DropReason::Expired) => format!("was not delivered to {client}: {reason}"),
         _ => format!("was not queued for {client}: {reason}"),
-    }
-}
-
-/// The end of the sentence "sent ... to CLIENT"; empty in the usual case.
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Live => "",
-            Self::Subscribed => ", retained, because it subscribed",
-            Self::BridgeConnected => ", retained, because the bridge connected",
-        })
-    }
-}
-
-impl fmt::Display for WaitReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Offline => "it is not connected",
-            Self::Window => "too many messages are in flight, or the broker is computing",
-            Self::SlowReader => "it does not read",
-        })
-    }
-}
-
-impl fmt::Display for DropReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::QueueFull => "its queue is full",
-            Self::SlowReader => "it does not read",
-            Self::Away => "it is offline, and QoS 0 messages are not queued",
-            // That is `message_size_limit` or the receiver's Maximum Packet Size.
-            Self::TooLarge => "it exceeds a size limit",
-            Self::ReservedTopic => "only the broker publishes there",
-            Self::NotAllowed => "the acl_file does not allow it",
-            Self::Service => "the service does not accept it",
-            Self::Expired => "it has expired",
-            Self::Refused => "the other side refused it",
-            Self::InFlight => "more are in flight than max_inflight_messages",
-            Self::Store => "the store does not take anything",
-            Self::Memory => "memory_limit is reached",
-            Self::Internal => "its HTTP request names the broker `internal`",
-            Self::BridgeFull => "the queue of a bridge is full",
-        })
     }
 }

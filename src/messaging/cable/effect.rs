@@ -1,17 +1,20 @@
 //! The interface between a [cable](crate::cable) and its faults. The cable shows each packet to its
 //! faults as a [`PacketContext`], and each answers with a [`PacketAction`].
 
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::frame::Frame;
 use crate::mqtt::Topic;
 
 /// The direction of a packet, as the dialer of the connection sees it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize, Display,
+)]
+#[display(rename_all = "lowercase")]
 #[serde(rename_all = "lowercase")]
 pub enum Direction {
     /// From the dialer to the target.
@@ -29,15 +32,6 @@ impl Direction {
             Self::Out => Self::In,
             Self::In => Self::Out,
         }
-    }
-}
-
-impl fmt::Display for Direction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Out => "out",
-            Self::In => "in",
-        })
     }
 }
 

@@ -1,7 +1,8 @@
 //! Topic filters. [MQTT 5.0, sections 4.7 and 4.8.2]
 
-use std::fmt;
 use std::sync::Arc;
+
+use derive_more::Display;
 
 use super::topic::{Topic, TopicError, check_text};
 
@@ -9,7 +10,8 @@ use super::topic::{Topic, TopicError, check_text};
 const SHARE: &str = "$share/";
 
 /// A topic filter such as `a/+/#`, or of a shared subscription: `$share/group/a/+/#`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
+#[display("{text}")]
 pub struct Filter {
     text: Arc<str>,
     /// The byte index after the prefix `$share/group/`; 0 without one.
@@ -78,12 +80,6 @@ impl Filter {
 impl From<&Topic> for Filter {
     fn from(topic: &Topic) -> Self {
         Self { text: topic.as_str().into(), filter_start: 0 }
-    }
-}
-
-impl fmt::Display for Filter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
     }
 }
 

@@ -1,13 +1,16 @@
 //! The types of control packets: their numbers and names. [MQTT 5.0, table 2.1]
 
-use std::fmt;
 use std::str::FromStr;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 /// The type of a control packet: a number from 0 to 15.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize, Serialize, Display,
+)]
+#[display("{}", self.name())]
 #[serde(try_from = "String", into = "String")]
 pub struct PacketKind(u8);
 
@@ -74,12 +77,6 @@ impl PacketKind {
 
     pub fn is_ping(self) -> bool {
         matches!(self, Self::PINGREQ | Self::PINGRESP)
-    }
-}
-
-impl fmt::Display for PacketKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

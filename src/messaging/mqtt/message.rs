@@ -1,9 +1,9 @@
 //! An application message, as a broker keeps and forwards it, and its quality of service.
 
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
+use derive_more::Display;
 
 use super::{Properties, Property, Topic};
 
@@ -54,7 +54,8 @@ impl Message {
 
 /// How often a message is delivered: at most once (0), at least once (1), exactly once (2).
 /// [MQTT 3.1.1, section 4.3]
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Display)]
+#[display("QoS {}", self.level())]
 #[repr(u8)]
 pub enum QoS {
     /// PUBLISH, without an acknowledgement.
@@ -80,11 +81,5 @@ impl QoS {
     /// The number: 0, 1 or 2.
     pub fn level(self) -> u8 {
         self as u8
-    }
-}
-
-impl fmt::Display for QoS {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "QoS {}", self.level())
     }
 }

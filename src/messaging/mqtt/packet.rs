@@ -4,11 +4,11 @@
 //! converted to the nearest reason code of MQTT 5. Fields that 3.1.1 does not have are omitted when
 //! a packet is encoded for it.
 
-use std::fmt;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use derive_more::Display;
 
 use super::properties::Properties;
 use super::reason::Reason;
@@ -30,6 +30,7 @@ pub type PacketId = NonZeroU16;
     Default,
     serde::Deserialize,
     serde::Serialize,
+    Display,
 )]
 pub struct ClientId(Arc<str>);
 
@@ -45,12 +46,6 @@ impl ClientId {
 
     pub fn as_str(&self) -> &str {
         &self.0
-    }
-}
-
-impl fmt::Display for ClientId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

@@ -3,9 +3,10 @@
 //! The broker uses them for both versions. The codec converts them to the few return codes of MQTT
 //! 3.1.1.
 
-use std::fmt;
+use derive_more::Display;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Display)]
+#[display("{} ({:#04x})", self.name(), self.code())]
 #[repr(u8)]
 #[expect(missing_docs, reason = "the names are the standard's")]
 pub enum Reason {
@@ -123,12 +124,6 @@ impl Reason {
     /// Whether it is an error: 0x80 and above.
     pub fn is_error(self) -> bool {
         self.code() >= 0x80
-    }
-}
-
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({:#04x})", self.name(), self.code())
     }
 }
 

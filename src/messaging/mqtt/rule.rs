@@ -10,6 +10,7 @@
 
 use std::fmt;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -17,7 +18,8 @@ use super::topic::TopicError;
 use super::{Filter, QoS, Topic};
 
 /// The direction in which messages are forwarded. "Local" is the broker that has the bridge.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, Serialize, Deserialize, Display)]
+#[display(rename_all = "lowercase")]
 #[serde(rename_all = "snake_case")]
 pub enum Direction {
     /// From the local broker to the remote one.
@@ -36,16 +38,6 @@ impl Direction {
             Self::In => Self::Out,
             Self::Both => Self::Both,
         }
-    }
-}
-
-impl fmt::Display for Direction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Out => "out",
-            Self::In => "in",
-            Self::Both => "both",
-        })
     }
 }
 

@@ -1,8 +1,8 @@
 //! Topic names. [MQTT 3.1.1, section 4.7]
 
-use std::fmt;
 use std::sync::Arc;
 
+use derive_more::Display;
 use thiserror::Error;
 
 /// The maximum length of a topic or filter: MQTT encodes it in two bytes. [MQTT-4.7.3-3]
@@ -42,7 +42,7 @@ pub enum TopicError {
 }
 
 /// A topic name without wildcards.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Display)]
 pub struct Topic(Arc<str>);
 
 impl Topic {
@@ -80,12 +80,6 @@ impl Topic {
     /// Whether the topic begins with `$`, like the topics of the broker itself. [MQTT-4.7.2-1]
     pub fn is_dollar(&self) -> bool {
         self.0.starts_with('$')
-    }
-}
-
-impl fmt::Display for Topic {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

@@ -8,6 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use derive_more::Display;
 use serde::de::{self, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
@@ -15,7 +16,7 @@ use serde_json::Value;
 use crate::mqtt::Topic;
 
 /// The name of a sensor. A number is written and read as one, so `sensor = 2` is the sensor `2`.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Default, Display)]
 pub struct SensorName(Arc<str>);
 
 impl SensorName {
@@ -60,12 +61,6 @@ impl From<u8> for SensorName {
 impl From<&str> for SensorName {
     fn from(name: &str) -> Self {
         Self(name.into())
-    }
-}
-
-impl fmt::Display for SensorName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 

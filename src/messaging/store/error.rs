@@ -5,6 +5,7 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use derive_more::Display;
 use rusqlite::types::FromSqlError;
 use rusqlite::{ErrorCode, ffi};
 use thiserror::Error;
@@ -100,23 +101,16 @@ impl StoreError {
 }
 
 /// The process that has a store open.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum Holder {
+    #[display("another broker of this program")]
     ThisProcess,
     /// The process with this number.
+    #[display("process {_0}")]
     Process(u32),
     /// A process whose number could not be read.
+    #[display("another process")]
     Unknown,
-}
-
-impl fmt::Display for Holder {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ThisProcess => f.write_str("another broker of this program"),
-            Self::Process(pid) => write!(f, "process {pid}"),
-            Self::Unknown => f.write_str("another process"),
-        }
-    }
 }
 
 /// Why the tables cannot be read, or nothing of a commit was written. The same commit can be tried

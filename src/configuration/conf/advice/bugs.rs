@@ -4,14 +4,16 @@
 //! The versions come from mosquitto's change log and from the source of its tags.
 //! The texts of `--explain burst` and `--explain old-mosquitto` repeat them.
 
-use std::fmt;
 use std::ops::RangeInclusive;
 
+use derive_more::Display;
 use twinboard_messaging::broker::BridgeSettings;
 
 use super::inflight::NO_LIMIT;
 use crate::conf::site::Image;
 
+#[derive(Display)]
+#[display("{} {effect}", self.releases())]
 pub(crate) struct Bug<C = ()> {
     /// The patch numbers of the releases 2.0.x that have it; none if all versions have it.
     patches: Option<RangeInclusive<u8>>,
@@ -21,7 +23,8 @@ pub(crate) struct Bug<C = ()> {
 }
 
 /// The line that avoids a bug.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
+#[display("{option} {value}")]
 pub struct Cure {
     pub option: &'static str,
     pub value: &'static str,
@@ -107,16 +110,4 @@ impl Bug<Cure> {
 /// Whether a bridge has [`WIDE_WINDOW`] when it sends with QoS 2.
 pub(crate) fn has_wide_window(bridge: &BridgeSettings) -> bool {
     bridge.notifications && !bridge.notifications_local_only
-}
-
-impl<C> fmt::Display for Bug<C> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.releases(), self.effect)
-    }
-}
-
-impl fmt::Display for Cure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.option, self.value)
-    }
 }

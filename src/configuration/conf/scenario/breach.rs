@@ -1,8 +1,7 @@
 //! The kinds of breach. They are here, and not in `verdict`, because a scenario that causes one on
 //! purpose expects it with `breach = "lost"`.
 
-use std::fmt;
-
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use strum::IntoEnumIterator;
 
@@ -19,7 +18,9 @@ use strum::IntoEnumIterator;
     Serialize,
     Deserialize,
     strum::EnumIter,
+    Display,
 )]
+#[display("{}", self.texts().1)]
 #[serde(rename_all = "snake_case")]
 pub enum BreachKind {
     /// A message did not arrive.
@@ -65,11 +66,5 @@ impl BreachKind {
 
     pub(super) fn parse(name: &str) -> Option<Self> {
         Self::iter().find(|kind| kind.name() == name)
-    }
-}
-
-impl fmt::Display for BreachKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.texts().1)
     }
 }

@@ -2,8 +2,7 @@
 //! random *schedules*: sequences of clicks, messages and failures. This table limits their length,
 //! and which failures they may have.
 
-use std::fmt;
-
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use strum::IntoEnumIterator;
 
@@ -16,7 +15,8 @@ use strum::IntoEnumIterator;
 /// troubles = 6                      # maximum number of failures; each is repaired later
 /// may = ["cut", "power", "kill"]    # kinds of failures; default: all except "drop"
 /// ```
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Display)]
+#[display("at most {clicks} clicks and {troubles} failures in {seconds} s")]
 #[serde(default, deny_unknown_fields)]
 pub struct ExploreLimits {
     /// The length of the schedule in seconds.
@@ -63,11 +63,4 @@ pub enum FailureKind {
     Freeze,
     /// A disk is full or slow for a while.
     Disk,
-}
-
-impl fmt::Display for ExploreLimits {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { seconds, clicks, troubles, .. } = self;
-        write!(f, "at most {clicks} clicks and {troubles} failures in {seconds} s")
-    }
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 use twinboard_messaging::cable;
 use twinboard_messaging::mqtt::Message;
@@ -161,19 +162,14 @@ pub enum StepAction {
 }
 
 /// A command for the console. It can contain a password, which `Display` and `Debug` leave out.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Display)]
+#[display("{}", console::without_passwords(_0))]
 #[serde(transparent)]
 pub struct ConsoleLine(pub String);
 
 impl<T: Into<String>> From<T> for ConsoleLine {
     fn from(line: T) -> Self {
         Self(line.into())
-    }
-}
-
-impl fmt::Display for ConsoleLine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&console::without_passwords(&self.0))
     }
 }
 
@@ -245,14 +241,16 @@ impl StepAction {
 }
 
 /// What a step can stop, start, restart and kill.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Display)]
 #[serde(rename_all = "lowercase", try_from = "WrittenTarget")]
 pub enum StepTarget {
     /// A program, by its name.
     Program(String),
     /// A broker, by its board's name.
+    #[display("the broker of {_0}")]
     Broker(String),
     /// A bridge, by its `connection` name.
+    #[display("the bridge {_0}")]
     Bridge(String),
     /// A balancer, by its name.
     Balancer(String),
@@ -356,16 +354,6 @@ fn write_cable_command(
     match command {
         cable::CableCommand::Mend => write!(f, "mend the cable of {cable}"),
         other => write!(f, "the cable of {cable}: {other}"),
-    }
-}
-
-impl fmt::Display for StepTarget {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Program(name) | Self::Balancer(name) => f.write_str(name),
-            Self::Broker(board) => write!(f, "the broker of {board}"),
-            Self::Bridge(name) => write!(f, "the bridge {name}"),
-        }
     }
 }
 

@@ -6,8 +6,8 @@
 //! unclear, the user decides with `--address`.
 
 use core::net::{IpAddr, Ipv4Addr};
+use derive_more::Display;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::str::FromStr;
 
 use twinboard_messaging::broker::{Address, service};
@@ -25,7 +25,8 @@ const DOCKER_HOSTS: [&str; 4] =
     ["host-gateway", "host.docker.internal", "host.containers.internal", "172.17.0.1"];
 
 /// `--address HOST:PORT=BROKER`: the broker of the folder that has this address.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{address}={}", broker.as_deref().unwrap_or(SIMULATED))]
 pub struct KnownAddress {
     pub address: Address,
     /// The name of its board; none for a broker outside the folder, which is simulated.
@@ -51,12 +52,6 @@ impl FromStr for KnownAddress {
         let broker =
             Some(broker.trim().to_owned()).filter(|broker| !broker.eq_ignore_ascii_case(SIMULATED));
         Ok(Self { address: mosquitto::address(address)?, broker })
-    }
-}
-
-impl fmt::Display for KnownAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.address, self.broker.as_deref().unwrap_or(SIMULATED))
     }
 }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use derive_more::Display;
 use twinboard_messaging::text::with_slashes;
 
 use crate::conf::Mistake;
@@ -47,37 +48,31 @@ pub struct Tree {
 pub(super) type LeftOut = Vec<(PathBuf, Objection)>;
 
 /// Why a file is not taken for the config file of a broker.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub(crate) enum Objection {
+    #[display("an example")]
     Example,
+    #[display("a template")]
     Template,
     /// Only the placeholder in this line shows that the file is a template.
+    #[display("a template")]
     Placeholder(usize),
+    #[display("an ACL")]
     Acl,
+    #[display("of another program")]
     OtherProgram,
+    #[display("of another broker")]
     OtherBroker,
+    #[display("it has only comments")]
     OnlyComments,
+    #[display("a scenario: open it by itself")]
     Scenario,
+    #[display("no `include_dir` names its folder")]
     NotIncluded,
+    #[display("it cannot be read")]
     Unreadable,
+    #[display("a circular link")]
     CircularLink,
-}
-
-impl std::fmt::Display for Objection {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Example => "an example",
-            Self::Template | Self::Placeholder(_) => "a template",
-            Self::Acl => "an ACL",
-            Self::OtherProgram => "of another program",
-            Self::OtherBroker => "of another broker",
-            Self::OnlyComments => "it has only comments",
-            Self::Scenario => "a scenario: open it by itself",
-            Self::NotIncluded => "no `include_dir` names its folder",
-            Self::Unreadable => "it cannot be read",
-            Self::CircularLink => "a circular link",
-        })
-    }
 }
 
 impl Tree {

@@ -36,8 +36,10 @@ mod tester;
 mod tests;
 mod tracebacks;
 
-use std::fmt;
 use std::time::Duration;
+
+use derive_more::Display;
+use twinboard_messaging::mqtt::Message;
 
 pub use self::library::Library;
 pub use self::results::Grade;
@@ -48,7 +50,6 @@ pub use self::results::TestRuling;
 pub(crate) use self::step::Step;
 pub use self::subject::{Subject, Who};
 pub use self::tester::{Next, Tester};
-use twinboard_messaging::mqtt::Message;
 
 /// The name that `twinboard test` gives to the user's program, and its default `MQTT_CLIENT_ID`.
 pub const PROGRAM: &str = "program";
@@ -106,19 +107,30 @@ impl Plan {
 
 /// A failure that the client must survive. Its `Display` text says what happens. The trials are
 /// played in this order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter, strum::IntoStaticStr)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumIter, strum::IntoStaticStr, Display)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Trial {
+    #[display("the broker starts after the program")]
     LateBroker,
+    #[display("the connection is reset")]
     Reset,
+    #[display("the broker restarts")]
     Restart,
+    #[display("the broker restarts with an empty disk")]
     EmptyDisk,
+    #[display("the broker refuses CONNECT for a moment")]
     Refusal,
+    #[display("the network goes silent")]
     Silence,
+    #[display("an empty and a malformed payload arrive")]
     Payloads,
+    #[display("the program restarts after a command")]
     Restore,
+    #[display("the connection is cut before the PUBREL of a QoS 2 message")]
     Pubrel,
+    #[display("the program is killed")]
     Kill,
+    #[display("the program is stopped")]
     Stop,
 }
 
@@ -140,23 +152,5 @@ impl Trial {
 
     fn stops_broker(self) -> bool {
         matches!(self, Self::LateBroker | Self::Restart | Self::EmptyDisk)
-    }
-}
-
-impl fmt::Display for Trial {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::LateBroker => "the broker starts after the program",
-            Self::Reset => "the connection is reset",
-            Self::Restart => "the broker restarts",
-            Self::EmptyDisk => "the broker restarts with an empty disk",
-            Self::Refusal => "the broker refuses CONNECT for a moment",
-            Self::Silence => "the network goes silent",
-            Self::Payloads => "an empty and a malformed payload arrive",
-            Self::Restore => "the program restarts after a command",
-            Self::Pubrel => "the connection is cut before the PUBREL of a QoS 2 message",
-            Self::Kill => "the program is killed",
-            Self::Stop => "the program is stopped",
-        })
     }
 }

@@ -2,25 +2,32 @@
 //! whether its message handler survives them. `player/payloads.rs` sends them and judges the
 //! effect.
 
-use std::fmt;
-
 use bytes::Bytes;
+use derive_more::Display;
 use twinboard_messaging::mqtt::{Message, Properties, Property, QoS, Topic};
 
 const LARGE_KB: usize = 300;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub(super) enum Payload {
+    #[display("an empty payload")]
     Empty,
+    #[display("broken JSON")]
     BrokenJson,
+    #[display("bytes that are not UTF-8")]
     NotUtf8,
+    #[display("the JSON `{_0}`")]
     Json(&'static str),
     /// A request of MQTT 5, with a response topic and correlation data.
+    #[display("a request with a response topic")]
     Request,
     /// A request without the correlation data, which is optional.
+    #[display("a request without correlation data")]
     BareRequest,
     /// A request with one of the other payloads.
+    #[display("a request with {_0}")]
     BrokenRequest(&'static Self),
+    #[display("a large payload of {LARGE_KB} kB")]
     Large,
 }
 
@@ -87,20 +94,5 @@ impl Payload {
         // A limit on the size is that of the library, and so the same for all topics.
         let count = if self == Self::Large { 1 } else { topics.len() };
         topics.iter().take(count).map(message).collect()
-    }
-}
-
-impl fmt::Display for Payload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Empty => f.write_str("an empty payload"),
-            Self::BrokenJson => f.write_str("broken JSON"),
-            Self::NotUtf8 => f.write_str("bytes that are not UTF-8"),
-            Self::Json(text) => write!(f, "the JSON `{text}`"),
-            Self::Request => f.write_str("a request with a response topic"),
-            Self::BareRequest => f.write_str("a request without correlation data"),
-            Self::BrokenRequest(payload) => write!(f, "a request with {payload}"),
-            Self::Large => write!(f, "a large payload of {LARGE_KB} kB"),
-        }
     }
 }

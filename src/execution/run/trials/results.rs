@@ -1,9 +1,9 @@
 //! The results of `twinboard test`. The [`TestRuling`] on the whole test is made here, so that all
 //! reports and the exit status agree.
 
-use std::fmt;
 use std::sync::Arc;
 
+use derive_more::Display;
 use twinboard_messaging::text::{counted, joined};
 
 use super::Trial;
@@ -12,27 +12,20 @@ use crate::verdict::Diagnosis;
 use crate::world::printed_error::{ErrorKind, PrintedError};
 
 /// How a client has done in one trial, from the best grade to the worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display)]
 pub enum Grade {
     /// The trial does not apply to this client.
+    #[display("skip")]
     Skipped,
+    #[display("ok")]
     Ok,
     /// The trial has found something that the client's author may have intended.
+    #[display("warn")]
     Warning,
+    #[display("?")]
     Undecided,
+    #[display("FAIL")]
     Failed,
-}
-
-impl fmt::Display for Grade {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Skipped => "skip",
-            Self::Ok => "ok",
-            Self::Warning => "warn",
-            Self::Undecided => "?",
-            Self::Failed => "FAIL",
-        })
-    }
 }
 
 /// The result of one trial.

@@ -1,8 +1,7 @@
 //! The steps with which `twinboard test` causes and repairs failures, and their translation into
 //! requests to the world.
 
-use std::fmt;
-
+use derive_more::Display;
 use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_messaging::cable::fault::CutBefore;
 use twinboard_messaging::cable::{CableCommand, Direction, Fault, PacketSelector};
@@ -12,33 +11,45 @@ use twinboard_messaging::text::listed;
 use super::Subject;
 use crate::world::request::{Request, TrialRequest};
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Display)]
 pub enum Step {
+    #[display("start the program")]
     StartProgram,
+    #[display("kill the program")]
     KillProgram,
     /// Sends SIGTERM, and does not wait.
+    #[display("stop the program")]
     AskToStop,
+    #[display("start the broker")]
     StartBroker,
+    #[display("stop the broker")]
     StopBroker,
+    #[display("erase the broker's disk")]
     EraseDisk,
     /// Counts the program's attempts to connect while the broker is down.
+    #[display("watch the broker's port")]
     WatchClosedPorts,
+    #[display("end the session of {_0}")]
     EndSession(ClientId),
     /// Ends the client's connections, and lets new ones pass.
+    #[display("reset the connections")]
     Reset,
     /// Ends the client's connections, and lets no new one pass.
+    #[display("cut the cable")]
     Cut,
     /// Lets no packet pass, but closes no connection.
+    #[display("cut the cable silently")]
     Silence,
     /// Ends the client's connections, and answers CONNECT with "server unavailable".
+    #[display("refuse CONNECT")]
     Refuse,
     /// Ends the connection of this client once, in place of its next PUBREL for this topic.
-    CutBeforePubrel {
-        client: ClientId,
-        topic: Topic,
-    },
+    #[display("cut the cable before the next PUBREL")]
+    CutBeforePubrel { client: ClientId, topic: Topic },
     /// Ends `Cut`, `Silence`, `Refuse` and `CutBeforePubrel`.
+    #[display("mend the cable")]
     Mend,
+    #[display("publish on {}", listed(_0.iter().map(|message| &message.topic), 3))]
     Publish(Vec<Message>),
 }
 
@@ -74,30 +85,5 @@ impl Step {
             Self::Mend => on_cable(CableCommand::Mend),
             Self::Publish(messages) => TrialRequest::Publish { broker, messages }.into(),
         }
-    }
-}
-
-impl fmt::Display for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::StartProgram => "start the program",
-            Self::KillProgram => "kill the program",
-            Self::AskToStop => "stop the program",
-            Self::StartBroker => "start the broker",
-            Self::StopBroker => "stop the broker",
-            Self::EraseDisk => "erase the broker's disk",
-            Self::WatchClosedPorts => "watch the broker's port",
-            Self::EndSession(client) => return write!(f, "end the session of {client}"),
-            Self::Reset => "reset the connections",
-            Self::Cut => "cut the cable",
-            Self::Silence => "cut the cable silently",
-            Self::Refuse => "refuse CONNECT",
-            Self::CutBeforePubrel { .. } => "cut the cable before the next PUBREL",
-            Self::Mend => "mend the cable",
-            Self::Publish(messages) => {
-                let topics = messages.iter().map(|message| &message.topic);
-                return write!(f, "publish on {}", listed(topics, 3));
-            }
-        })
     }
 }

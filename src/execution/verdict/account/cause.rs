@@ -1,5 +1,6 @@
 //! The reasons why a subscriber has not got a message exactly once. `text.rs` has their words.
 
+use derive_more::Display;
 use serde::Serialize;
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::CableName;
@@ -53,12 +54,16 @@ impl HopCause {
 }
 
 /// Whose connection a hop uses.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Display)]
 pub enum Via {
+    #[display("the publisher")]
     Publisher,
+    #[display("the bridge `{_0}`")]
     Bridge(CableName),
     /// The bridge to this peer, whose generated name says little to the user.
+    #[display("the link to `{_0}`")]
     LinkTo(Endpoint),
+    #[display("the subscriber")]
     Subscriber,
 }
 

@@ -145,17 +145,6 @@ impl fmt::Display for SubscriberName {
     }
 }
 
-impl fmt::Display for Via {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Publisher => f.write_str("the publisher"),
-            Self::Bridge(cable) => write!(f, "the bridge `{cable}`"),
-            Self::LinkTo(peer) => write!(f, "the link to `{peer}`"),
-            Self::Subscriber => f.write_str("the subscriber"),
-        }
-    }
-}
-
 impl fmt::Display for HopCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.about(&Via::Subscriber.to_string()))

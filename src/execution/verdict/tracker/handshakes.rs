@@ -5,10 +5,10 @@
 //! handshakes go on over a new connection.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use derive_more::Display;
 use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::Publish;
@@ -272,7 +272,8 @@ impl Receiving {
 }
 
 /// A message of QoS 1 or 2 whose sender waits for an acknowledgement.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{sender} waits for {waits_for} {id}: {topic}")]
 pub struct UnfinishedMessage {
     /// The cable on which it was last sent.
     pub cable: CableName,
@@ -295,12 +296,5 @@ impl UnfinishedMessage {
             topic: event.topic()?.clone(),
             waits_for: if is_qos2 { PacketKind::PUBREC } else { PacketKind::PUBACK },
         })
-    }
-}
-
-impl fmt::Display for UnfinishedMessage {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { sender, id, topic, waits_for, .. } = self;
-        write!(f, "{sender} waits for {waits_for} {id}: {topic}")
     }
 }

@@ -9,6 +9,7 @@ use std::fmt;
 use std::time::Duration;
 
 pub(crate) use crate::trace::fact::Attempts;
+use derive_more::Display;
 use twinboard_configuration::system::NodeName;
 use twinboard_messaging::program::Origin;
 
@@ -46,8 +47,9 @@ impl Conduct {
 }
 
 /// What a client speaks in place of plain MQTT.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display)]
 pub enum OtherProtocol {
+    #[display("TLS")]
     Tls,
     WebSocket,
 }
@@ -60,15 +62,6 @@ impl OtherProtocol {
             [b'G', b'E', b'T', b' ', ..] => Some(Self::WebSocket),
             _ => None,
         }
-    }
-}
-
-impl fmt::Display for OtherProtocol {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Tls => "TLS",
-            Self::WebSocket => "WebSocket",
-        })
     }
 }
 

@@ -10,6 +10,7 @@ use std::fmt::{self, Write};
 use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 
+use derive_more::Display;
 use twinboard_messaging::mqtt::codec;
 
 use super::world::World;
@@ -18,7 +19,8 @@ use crate::verdict::{self, Counts};
 use crate::world::sim::connections::ConnectionEnd;
 
 /// A possible next event.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Display)]
+#[display("{description}")]
 pub struct Choice {
     /// The event's key in the event queue.
     key: (Duration, u64),
@@ -31,12 +33,6 @@ impl Choice {
     /// Whether the event comes with a fault.
     pub fn is_fault(&self) -> bool {
         self.fault.is_some()
-    }
-}
-
-impl fmt::Display for Choice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.description)
     }
 }
 

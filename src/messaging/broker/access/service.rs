@@ -6,9 +6,9 @@
 //! service would reject. A broker can also imitate a service: see `service_limits.rs`.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::LazyLock;
 
+use derive_more::Display;
 use include_dir::{Dir, include_dir};
 use serde::Deserialize;
 
@@ -108,30 +108,23 @@ fn yes() -> bool {
 }
 
 /// What a service does with what it does not accept.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Display)]
 #[serde(rename_all = "lowercase")]
 pub enum Reaction {
     /// It answers CONNECT with a refusal.
+    #[display("it refuses the connection")]
     Refuses,
+    #[display("it closes the connection")]
     Closes,
     /// It acknowledges the message, and nobody gets it.
+    #[display("it acknowledges the message and drops it")]
     Drops,
     /// It does not acknowledge the message.
+    #[display("it never acknowledges the message")]
     Ignores,
     /// It passes on the message with its highest QoS.
+    #[display("it lowers the QoS")]
     Lowers,
-}
-
-impl fmt::Display for Reaction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Refuses => "it refuses the connection",
-            Self::Closes => "it closes the connection",
-            Self::Drops => "it acknowledges the message and drops it",
-            Self::Ignores => "it never acknowledges the message",
-            Self::Lowers => "it lowers the QoS",
-        })
-    }
 }
 
 /// How a client must identify itself to a service.

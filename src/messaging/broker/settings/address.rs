@@ -1,9 +1,11 @@
 //! The address of another broker.
 
 use core::net::IpAddr;
+use derive_more::Display;
 
 /// The address of a remote broker.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Display)]
+#[display("{host}:{port}")]
 pub struct Address {
     /// Host name or IP address.
     pub host: String,
@@ -20,10 +22,4 @@ impl Address {
 pub fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost")
         || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
-impl std::fmt::Display for Address {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
-    }
 }

@@ -2,10 +2,11 @@
 //! user what to do, and names the program that has the port. This file also finds the address at
 //! which other machines reach a page that is served here.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
-use std::{fmt, io};
 
+use derive_more::Display;
 use socket2::{Domain, Protocol, Socket, Type};
 use thiserror::Error;
 
@@ -37,17 +38,12 @@ pub enum BindError {
 }
 
 /// The process that listens on a port.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Display)]
+#[display("{name} (process {pid})")]
 pub struct PortOwner {
     pub pid: u32,
     /// The program's name.
     pub name: String,
-}
-
-impl fmt::Display for PortOwner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} (process {})", self.name, self.pid)
-    }
 }
 
 /// The end of the message for a port that is taken.

@@ -3,10 +3,10 @@
 //!
 //! This file does not know who sends or counts the messages.
 
-use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use crate::program::sensors::MAX_BYTES;
@@ -17,7 +17,7 @@ pub const LARGEST: u64 = (1 << 53) - 1;
 const MAX_RUN_CHARS: usize = 32;
 
 /// The name of a counter's run: from the start of its process, with number 1, to its end.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, Display)]
 #[serde(transparent)]
 pub struct CounterRun(Arc<str>);
 
@@ -27,12 +27,6 @@ impl CounterRun {
         // Eight digits are easy to read, and among a thousand runs the chance that two have the
         // same name is one in ten thousand.
         Self(format!("{:08x}", seed & 0xffff_ffff).into())
-    }
-}
-
-impl fmt::Display for CounterRun {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 
