@@ -203,11 +203,13 @@ fn all_brokers_are_optimized_alike() {
     let manifest: toml::Table = include_str!("../../Cargo.toml").parse().expect("TOML");
     let exceptions = |name: &str| manifest["profile"][name]["package"].as_table().expect("a table");
     // The crates that a message passes through, in either broker or in the clients.
-    let used = "* twinboard twinboard-execution twinboard-messaging rumqttd rumqttc tokio mio bytes flume \
+    let used = "twinboard twinboard-execution twinboard-messaging rumqttd rumqttc tokio mio bytes flume \
         crossbeam-channel parking_lot slab hashbrown smallvec rpds tracing metrics rusqlite libsqlite3-sys";
     for name in used.split(' ') {
         assert_eq!(exceptions("release").get(name), None, "{name}");
     }
+    let for_all_dependencies = exceptions("release")["*"].as_table().expect("a table");
+    assert_eq!(for_all_dependencies.keys().collect::<Vec<_>>(), ["codegen-units"]);
     // Packages take their settings from `dev`, and must undo each of its exceptions.
     assert_eq!(manifest["profile"]["dist"]["opt-level"].as_integer(), Some(3));
     for (name, _) in exceptions("dev").iter().filter(|(_, own)| own.get("opt-level").is_some()) {
