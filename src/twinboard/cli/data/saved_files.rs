@@ -33,7 +33,7 @@ impl SavedFiles {
         if digests(&record.path, files) == noted { Self::Same } else { Self::Changed }
     }
 
-    /// Notes the files from which `folder` was read, or into which it was just saved.
+    /// Notes the files from which `folder` was read, or into which it was just saved, and their boards.
     pub(in crate::cli) fn note(data: &Data, folder: &Folder) {
         let Some(record) = Record::read(data) else { return };
         json::write(&data.folder().join(FILE), &digests(&record.path, paths(&record, folder)));
