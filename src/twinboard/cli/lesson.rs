@@ -18,12 +18,13 @@ use twinboard_configuration::system::consent::Code;
 use twinboard_execution::run::lesson;
 use twinboard_execution::world::live::data::Data;
 use twinboard_execution::world::live::{self, Options, PortChoice};
-use twinboard_messaging::text::visible;
+use twinboard_messaging::text::{joined, visible};
 
 use super::process::output::{self, outln};
 use super::process::signals;
 use super::script::live_target::LiveTarget;
 use super::{open, windows};
+use crate::gui;
 
 /// Take a lesson about MQTT and bridges.
 #[derive(Debug, Args)]
@@ -49,7 +50,13 @@ fn open_lesson(args: &LessonArgs) -> anyhow::Result<ExitCode> {
     let next = builtin_names().find(|name| !finished.iter().any(|done| done == name));
     let named = args.lessons.first().map(String::as_str);
     let name = named.or(next).or(builtin_names().next()).unwrap_or_default();
-    windows::show_lesson(folder(name)?.in_language(&sys_locale::get_locale().unwrap_or_default()))
+    let folder = folder(name)?;
+    if let Err(why) = gui::display_available() {
+        outln!("The lessons are {}.", joined(builtin_names(), "and"));
+        outln!("`twinboard web` serves them to a browser.");
+        return Err(why.into());
+    }
+    windows::show_lesson(folder.in_language(&sys_locale::get_locale().unwrap_or_default()))
 }
 
 fn check_lessons(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCode> {

@@ -172,9 +172,14 @@ fn watch_signals(stop: impl FnOnce() + Send + 'static, limit: Duration) -> io::R
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         runtime.block_on(watch);
         // As a shell reports a process that SIGINT has ended.
-        std::process::exit(130);
+        exit_at_once(130);
     })?;
     Ok(())
+}
+
+/// Ends the process without the exit handlers of C libraries. Those of OpenGL would crash the thread that still paints.
+pub(crate) fn exit_at_once(status: i32) -> ! {
+    signal_hook::low_level::exit(status)
 }
 
 async fn second_request(signals: &mut StopSignals) {

@@ -83,9 +83,17 @@ impl DisplayServer {
 
 /// The part of an X11 desktop that its panels leave free, in pixels. It spans all monitors.
 pub(crate) fn x11_work_area() -> Option<Rect> {
-    let values = X11::connect()?.root_property("_NET_WORKAREA");
-    let pixels = |index: usize| u16::try_from(*values.get(index)?).ok().map(f32::from);
-    Some(Rect::from_min_size(pos2(pixels(0)?, pixels(1)?), vec2(pixels(2)?, pixels(3)?)))
+    let x11 = X11::connect()?;
+    let desktop = x11.root_property("_NET_CURRENT_DESKTOP").first().copied().unwrap_or(0);
+    work_area_of(desktop, &x11.root_property("_NET_WORKAREA"))
+}
+
+/// `areas` has x, y, width and height for each desktop. [Extended Window Manager Hints, `_NET_WORKAREA`]
+fn work_area_of(desktop: u32, areas: &[u32]) -> Option<Rect> {
+    let (areas, _) = areas.as_chunks::<4>();
+    let area = areas.get(desktop as usize).or(areas.first())?;
+    let [x, y, width, height] = area.map(|pixels| u16::try_from(pixels).ok().map(f32::from));
+    Some(Rect::from_min_size(pos2(x?, y?), vec2(width?, height?)))
 }
 
 struct X11 {
@@ -247,6 +255,15 @@ impl Dispatch<WlRegistry, GlobalListContents> for Outputs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_desktop_has_its_own_work_area() {
+        let areas = [0, 0, 1366, 728, 60, 30, 1306, 738];
+        let size = |desktop| work_area_of(desktop, &areas).map(|area| (area.min, area.size()));
+        assert_eq!(size(1), Some((pos2(60.0, 30.0), vec2(1306.0, 738.0))));
+        assert_eq!(size(0), Some((pos2(0.0, 0.0), vec2(1366.0, 728.0))));
+        assert_eq!((size(2), work_area_of(0, &[])), (size(0), None));
+    }
 
     #[test]
     fn a_fractional_scale_follows_from_the_size_on_the_desktop() {

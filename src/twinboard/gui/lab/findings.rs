@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use egui::{Align2, Label, Rect, RichText, Ui};
+use egui::{Align, Align2, Label, Layout, Rect, RichText, Ui};
 use twinboard_configuration::lint::{Finding, Severity};
 use twinboard_execution::world::Snapshot;
 use twinboard_messaging::text::counted;
@@ -12,7 +12,7 @@ use crate::gui::style::theme;
 use crate::gui::style::tokens::{Palette, space};
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::button::{self, Button};
-use crate::gui::widgets::findings::{colour, show_mistake};
+use crate::gui::widgets::findings::{colour, show_mistake, with_code};
 
 /// Shows the button at the left edge of `room`, if there are findings.
 pub(super) fn show(ui: &Ui, room: Rect, snapshot: &Snapshot) {
@@ -40,13 +40,16 @@ pub(super) fn show(ui: &Ui, room: Rect, snapshot: &Snapshot) {
         all.find(|badge| badge.size(ui).x <= room.width()).unwrap_or_else(|| short.compact());
     let place = Align2::LEFT_CENTER.anchor_size(room.left_center(), badge.size(ui));
     button::menu(&badge.show_at(ui, ui.scope_id().with("findings"), place), 460.0, |ui| {
-        ui.spacing_mut().item_spacing.y = space::XS;
-        for mistake in mistakes {
-            show_mistake(ui, snapshot, mistake);
-        }
-        for finding in findings {
-            show_finding(ui, theme::palette(ui), finding);
-        }
+        // A menu would justify the texts.
+        ui.with_layout(Layout::top_down(Align::Min), |ui| {
+            ui.spacing_mut().item_spacing.y = space::XS;
+            for mistake in mistakes {
+                show_mistake(ui, snapshot, mistake);
+            }
+            for finding in findings {
+                show_finding(ui, theme::palette(ui), finding);
+            }
+        });
     });
 }
 
@@ -69,7 +72,6 @@ fn show_finding(ui: &mut Ui, palette: &Palette, finding: &Finding) {
         };
         ui.label(RichText::new(place).monospace().color(palette.weak));
     });
-    ui.add(Label::new(&finding.message).wrap());
-    let fix = RichText::new(format!("Fix: {}", finding.fix)).color(palette.weak);
-    ui.add(Label::new(fix).wrap());
+    ui.add(Label::new(with_code(ui, &finding.message, palette.text)).wrap());
+    ui.add(Label::new(with_code(ui, &format!("Fix: {}", finding.fix), palette.weak)).wrap());
 }
