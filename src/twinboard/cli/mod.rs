@@ -177,7 +177,7 @@ enum Command {
 }
 
 /// Arguments of the commands that run a scenario in real time.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 struct ScenarioArgs {
     /// Keep the state in this folder instead of the user's data folder. There, a system is found by its name, and
     /// not by its full path

@@ -120,7 +120,7 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     let keeper = Arc::clone(&lab.keeper);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &keeper.engines_for(&next), &windows.variables()),
+        Some(next) => open_next(&next, &keeper.choose(&next), &windows.variables()),
         None => Ok(ExitCode::SUCCESS),
     }
 }
@@ -160,7 +160,7 @@ impl Windows {
         offset: UtcOffset,
         changed: Box<dyn Fn() + Send>,
     ) -> anyhow::Result<(RunningLab, gui::Options)> {
-        let args = &self.scenario_args;
+        let args = &ScenarioArgs { engine: self.engines(&root), ..self.scenario_args.clone() };
         let opened = open::open(&mut folder, args, &root, offset, Purpose::Windows)?;
         let start_notes = if args.fresh { Vec::new() } else { start_notes(&opened) };
         let Opened { system, data, lock, draft, .. } = opened;
@@ -202,6 +202,14 @@ impl Windows {
         };
         let world = live::start(system, live_options).context("the scenario cannot be started")?;
         Ok((RunningLab { world, trace, keeper }, options))
+    }
+
+    /// The engines of the command line. A start that names neither those nor a scenario has the chosen one.
+    fn engines(&self, root: &DataRoot) -> Vec<EngineOverride> {
+        if self.scenario.scenario.is_none() && self.scenario_args.engine.is_empty() {
+            return Vec::from_iter(root.chosen_engine());
+        }
+        self.scenario_args.engine.clone()
     }
 
     /// The environment variables with which the next scenario gets the same options.
@@ -267,6 +275,9 @@ pub(super) fn ask_and_restart(
         let status = match gui::correct(&folder.name, correction)? {
             Some(gui::AfterCorrection::Start) => start_again(program)?,
             Some(gui::AfterCorrection::OpenAnother(choice)) => {
+                if let Some(root) = root {
+                    root.note_choice(&choice);
+                }
                 let engine =
                     choice.engine.clone().map(|engine| EngineOverride { board: None, engine });
                 open_next(&choice, engine.as_slice(), variables)?
@@ -473,7 +484,7 @@ fn show_simulated(
     worker.end();
     match shown? {
         Some(next) => {
-            let engines = keeper.map_or_default(|keeper| keeper.engines_for(&next));
+            let engines = keeper.map_or_default(|keeper| keeper.choose(&next));
             open_next(&next, &engines, variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),
@@ -504,7 +515,7 @@ fn quit(requests: &Sender<Request>) -> impl FnOnce() + Send + use<> {
     move || {
         // Sending fails if the world has ended already.
         if requests.send(Command::Quit.into()).is_err() {
-            std::process::exit(1);
+            signals::exit_at_once(1);
         }
     }
 }

@@ -136,6 +136,11 @@ impl Folder {
         if !makes_difference {
             return Ok(());
         }
+        self.set_engine(board, engine)
+    }
+
+    /// Gives a board an engine that runs on this machine.
+    pub fn set_engine(&mut self, board: &str, engine: &crate::conf::Engine) -> Result<(), String> {
         self.edit_scenario(|document| {
             if let Some(boards) = document.get_mut("board") {
                 *boards = std::mem::take(boards)

@@ -9,6 +9,7 @@
 //! ROOT/last-work.json               the system on which the user has worked last
 //! ```
 
+mod chosen_engine;
 pub(super) mod drafts;
 pub(super) mod keeper;
 mod last_work;

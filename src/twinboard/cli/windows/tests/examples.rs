@@ -80,6 +80,32 @@ fn open_offers_the_dual_board_on_rumqttd_with_states_of_its_own() {
 }
 
 #[test]
+#[ignore = "needs the built program"]
+fn only_an_engine_that_was_chosen_in_the_windows_stays() {
+    let mut user = play(&[start(BUILT_IN), click("2")]);
+    let start_again = |user: &mut User, arguments: &[&str]| {
+        user.quit();
+        user.start(arguments);
+        (user.lab().view().engine, user.failed_sensors())
+    };
+    let (native, rumqttd) = (("native", "2".to_owned()), ("rumqttd", "5".to_owned()));
+    user.list_systems();
+    user.press(&["Open Dual board on rumqttd"]);
+    user.take(&click("5"));
+    assert_eq!(start_again(&mut user, &["--engine=native"]), native);
+    assert_eq!(start_again(&mut user, &[]), rumqttd);
+
+    user.take(&SaveAs(MINE));
+    let saved = user.path(MINE);
+    assert_eq!(start_again(&mut user, &[saved.to_str().expect("a path")]), rumqttd);
+
+    user.list_systems();
+    user.press(&["Open Dual board"]);
+    assert_eq!(start_again(&mut user, &["--engine=rumqttd"]), rumqttd);
+    assert_eq!(start_again(&mut user, &[]), native);
+}
+
+#[test]
 fn the_data_of_a_deleted_folder_can_be_restored_after_save_as_has_taken_its_path() {
     let first = [New(MINE), start(MINE), click("2"), EditRule, Quit, Delete(MINE)];
     let second = [start(BUILT_IN), SaveAs(MINE), Quit, start(MINE)];

@@ -110,8 +110,9 @@ impl User {
             None => self.data_root(),
         };
         let folder = command_line.scenario.folder().expect("a system");
-        let mut engines = command_line.scenario_args.engine.iter();
-        let program = if engines.any(|choice| choice.engine == Engine::Rumqttd) {
+        let mut engines = command_line.engines(&root).into_iter();
+        let is_written = folder.boards().iter().any(|board| board.engine == Engine::Rumqttd);
+        let program = if is_written || engines.any(|choice| choice.engine == Engine::Rumqttd) {
             crate::testing::built_program()
         } else {
             concat!(env!("CARGO_MANIFEST_DIR"), "/tests/as-mosquitto.sh").into()
@@ -240,7 +241,7 @@ impl User {
     fn wait(&mut self) {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
-        let arguments = next_arguments(next, &lab.running.keeper.engines_for(next));
+        let arguments = next_arguments(next, &lab.running.keeper.choose(next));
         self.variables = next_variables(next).into();
         self.quit();
         self.start(arguments);

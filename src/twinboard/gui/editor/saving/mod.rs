@@ -14,12 +14,14 @@ use std::path::{Path, PathBuf};
 
 use egui::{Label, Ui};
 use lucide_icons::Icon;
+use twinboard_configuration::conf::Engine;
 use twinboard_configuration::files::discover::listed;
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::files::folder::transaction::Transaction;
 use twinboard_configuration::files::save::in_place::contents;
 use twinboard_configuration::files::save::machines::{README, is_earlier_readme};
 use twinboard_configuration::files::save::origin::Origin;
+use twinboard_configuration::system::System;
 use twinboard_execution::world::request::LiveRequest;
 use twinboard_messaging::text::{path_argument, shell_word};
 
@@ -327,16 +329,25 @@ impl Saving {
         files: &mut Files,
         outbox: &Outbox,
     ) -> Result<(), String> {
-        files.system()?;
+        let system = files.system()?;
         let edited = &files.source.folder;
-        let chosen = if dialog.is_about_machines { dialog.apply(edited)? } else { edited.clone() };
+        let mut chosen =
+            if dialog.is_about_machines { dialog.apply(edited)? } else { edited.clone() };
         let path = dialog.path.as_deref().map(typed_path);
         if let Some(path) = &path {
+            if files.keeper.as_ref().is_some_and(|keeper| keeper.is_live()) {
+                write_engines(&mut chosen, &system)?;
+            }
             (files.source.disk.save_as)(&chosen.with_machine_files(), path)?;
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            files.change("Added the settings for the real machines", outbox, |folder| {
+            let what = if dialog.is_about_machines {
+                "Added the settings for the real machines"
+            } else {
+                "Wrote the engine into the scenario"
+            };
+            files.change(what, outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;
@@ -405,6 +416,21 @@ impl Saving {
     pub(crate) fn place(&self) -> Option<&PathBuf> {
         self.place.as_ref()
     }
+}
+
+/// Lets the files name the engines that run now, because each engine has states of its own. A broker
+/// elsewhere is left out: only a start that names it may connect there.
+fn write_engines(folder: &mut Folder, running: &System) -> Result<(), String> {
+    let written = folder.boards();
+    for (_, host, broker) in running.brokers() {
+        let name = host.name.as_str();
+        let differs =
+            written.iter().any(|board| board.name == name && board.engine != broker.engine);
+        if differs && !matches!(broker.engine, Engine::Remote(_)) {
+            folder.set_engine(name, &broker.engine)?;
+        }
+    }
+    Ok(())
 }
 
 fn with_readme(message: &str) -> String {
