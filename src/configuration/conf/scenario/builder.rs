@@ -11,6 +11,8 @@ pub struct ScenarioBuilder {
     pub title: String,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub description: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub windows: bool,
     #[serde(rename = "board")]
     pub boards: Vec<NewBoard>,
     #[serde(skip)]

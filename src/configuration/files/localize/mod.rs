@@ -102,7 +102,8 @@ pub(crate) fn with_scenario(name: &str, project: &Project) -> Localized {
     let title = name.to_owned();
     let steps = probes.steps();
     let expectations = bridges.into_iter().map(Condition::Connected).collect();
-    let scenario = ScenarioBuilder { title, description, boards, steps, expectations };
+    let windows = probes.has_cards;
+    let scenario = ScenarioBuilder { title, description, windows, boards, steps, expectations };
     files.insert(SCENARIO_FILE.to_owned(), scenario.text());
     Localized { files, originals, differences }
 }
@@ -429,6 +430,29 @@ mod tests {
                 ("hub_8884", &[8884], &[]),
             ],
         );
+    }
+
+    #[test]
+    fn a_bridge_with_the_topics_of_the_dual_board_gets_its_programs() {
+        let (first, second) = ("card1_monitor", "card2_monitor global_display");
+        for (rules, local, remote) in [
+            ("topic sensors/card1 in 2\ntopic sensors/all out 2", second, first),
+            ("topic sensors/all both\ntopic sensors/card1 both", second, first),
+            ("topic sensors/card1 out 1\ntopic sensors/all in 1", first, second),
+            (
+                "topic sensors/card1 in 2\ntopic sensors/all out 2\ntopic log out",
+                "card2_monitor global_display counter1",
+                "card1_monitor tally1",
+            ),
+            ("topic sensors/card1 in 2", "tally1", "counter1"),
+        ] {
+            let conf = format!("listener 1884\nconnection b\naddress localhost:1883\n{rules}\n");
+            let opened = open(copy(Path::new("/nowhere"), &[("bridge.conf", &conf)], "").0);
+            let programs = opened.scenario.boards.iter().map(|board| {
+                board.programs.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(" ")
+            });
+            assert_eq!(programs.collect::<Vec<_>>(), [local, remote], "{rules}");
+        }
     }
 
     #[test]

@@ -5,6 +5,8 @@
 //! `sensors/x` at the local broker, and the tally subscribes at the remote one. Where a broker
 //! needs a login, the client gets its own, with the rights of one of the broker's users.
 //!
+//! A bridge with the two topics of the dual board gets that system's three programs for them instead.
+//!
 //! Boards are identified by the indexes of their config files.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +14,9 @@ use std::time::Duration;
 
 use twinboard_messaging::broker::acl::{Acl, Action, Permission, Rule};
 use twinboard_messaging::broker::password::PasswordHash;
-use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS, Topic, TopicSet};
+use twinboard_messaging::mqtt::{BridgeRule, ClientId, Direction, Filter, QoS, Topic, TopicSet};
 use twinboard_messaging::program::count::{COUNTER, TALLY};
+use twinboard_messaging::program::sensors::{CARD1, CARD2, DISPLAY};
 
 use super::conf_copy::ConfCopy;
 use crate::conf::mosquitto::Config;
@@ -23,6 +26,8 @@ use crate::conf::scenario::{Condition, Counts, StepAction};
 use crate::files::discover::names::plain_letters;
 
 const MAX_PROBES: usize = 12;
+/// The topics of the dual board: first that of card 1, and then that of card 2.
+const CARD_TOPICS: [&str; 2] = ["sensors/card1", "sensors/all"];
 /// This many rules of an access list are looked at for a topic.
 const MAX_RULES: usize = 64;
 /// How many numbers each counter publishes.
@@ -49,6 +54,8 @@ pub(super) struct Probes<'a> {
     topics: BTreeSet<(usize, Topic)>,
     /// The clients that need a login.
     pub logins: Vec<Client>,
+    /// Whether the programs of the dual board are among them.
+    pub has_cards: bool,
     count: usize,
 }
 
@@ -80,6 +87,7 @@ impl<'a> Probes<'a> {
             publishes: Vec::new(),
             topics: BTreeSet::new(),
             logins: Vec::new(),
+            has_cards: false,
             count: 0,
         };
         probes.add_for_bridges();
@@ -106,16 +114,50 @@ impl<'a> Probes<'a> {
             for bridge in &conf.settings.bridges {
                 let remote = bridge.addresses.iter().find_map(|address| by_port.get(&address.port));
                 let Some(&remote) = remote else { continue };
+                let has_cards = self.add_cards(local, remote, &bridge.rules);
                 for (direction, from, to) in
                     [(Direction::Out, local, remote), (Direction::In, remote, local)]
                 {
                     let rename = |topic: &Topic| bridge.rules.rename(direction, topic);
                     for (_, rule) in bridge.rules.subscribing(direction) {
-                        self.add(from, to, rule.filter(direction), rule.qos(), rename);
+                        if !(has_cards && CARD_TOPICS.contains(&rule.pattern())) {
+                            self.add(from, to, rule.filter(direction), rule.qos(), rename);
+                        }
                     }
                 }
             }
         }
+    }
+
+    /// Adds the programs of the dual board if these are its rules, and returns whether it has.
+    fn add_cards(&mut self, local: usize, remote: usize, rules: &[BridgeRule]) -> bool {
+        let find = |topic| rules.iter().find(|rule| rule.pattern() == topic && !rule.has_prefix());
+        let [Some(of_card1), Some(_)] = CARD_TOPICS.map(find) else { return false };
+        // Their client ids and their further topics are fixed, so a restricted broker might refuse them.
+        let is_restricted = |board: usize| {
+            let settings = &self.confs[board].settings;
+            settings.access.common.acl.is_some() || !settings.limits.client_id_prefix.is_empty()
+        };
+        if self.has_cards || local == remote || is_restricted(local) || is_restricted(remote) {
+            return false;
+        }
+        let (first, second) =
+            if of_card1.direction() == Direction::Out { (local, remote) } else { (remote, local) };
+        let [card1, card2, display] = ["card1_monitor", "card2_monitor", "global_display"];
+        for (board, name, kind) in
+            [(first, card1, &CARD1), (second, card2, &CARD2), (second, display, &DISPLAY)]
+        {
+            let client = Client { board, name: name.to_owned(), like: None, rules: Vec::new() };
+            self.add_client(client, NewProgram::new(name, kind));
+            let condition = Condition::Online(name.to_owned());
+            self.waits.push(StepAction::WaitUntil { condition, within: SUBSCRIBE_TIME });
+        }
+        for (program, sensor) in [(card1, 2), (card2, 4)] {
+            self.publishes
+                .push(StepAction::Toggle { program: program.to_owned(), sensor: sensor.into() });
+        }
+        self.has_cards = true;
+        true
     }
 
     /// The script: it waits until all tallies have subscribed, and then lets the counters publish.
@@ -233,11 +275,17 @@ impl<'a> Probes<'a> {
     }
 
     fn add_program(&mut self, client: Client, mut program: NewProgram, topic: Topic, qos: QoS) {
+        program.topic = Some(topic.to_string());
+        program.qos = Some(qos.min(self.confs[client.board].settings.limits.max_qos).level());
+        self.topics.insert((client.board, topic));
+        self.add_client(client, program);
+    }
+
+    /// Adds a program to its board, with a login if that needs one.
+    fn add_client(&mut self, client: Client, mut program: NewProgram) {
         let board = client.board;
         let settings = &self.confs[board].settings;
         let access = &settings.access.common;
-        program.topic = Some(topic.to_string());
-        program.qos = Some(qos.min(settings.limits.max_qos).level());
         if !access.allow_anonymous || access.acl.is_some() || settings.limits.username_as_client_id
         {
             program.username = Some(client.name.clone());
@@ -245,7 +293,6 @@ impl<'a> Probes<'a> {
             self.logins.push(client);
         }
         self.programs.entry(board).or_default().push(program);
-        self.topics.insert((board, topic));
     }
 }
 
