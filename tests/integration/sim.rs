@@ -43,8 +43,8 @@ fn hash(bytes: &[u8]) -> u64 {
 /// Scenario, seed and trace hash. A change of brokers, programs or the trace format changes the
 /// hashes: copy the new ones from the message of the failed test.
 const HASHES: [(&str, u64, u64); 3] = [
-    ("dual-board", 1, 3_153_067_018_669_749_018),
-    ("dual-board", 2, 13_403_747_534_932_224_432),
+    ("dual-board", 1, 9_496_441_445_688_205_846),
+    ("dual-board", 2, 4_830_120_732_385_521_611),
     ("counting", 1, 683_791_658_126_341_482),
 ];
 

@@ -8,6 +8,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::count::Anomaly;
+use super::sensors::MAX_CLICKS;
+use super::state::group_digits;
 use super::{ConnectionState, ProgramState, SensorName};
 
 /// A change of a program's state, for the trace.
@@ -30,6 +32,8 @@ pub enum Event {
     },
     /// It ignored a message.
     Ignored { topic: String, reason: String },
+    /// A board dropped its oldest click: the first, the tenth, the hundredth …
+    ClicksDropped { so_far: u64 },
     /// A counter reached its limit.
     LimitReached { limit: u64 },
     /// A tally found an anomaly: the first, the tenth, the hundredth … of its kind.
@@ -58,11 +62,23 @@ impl fmt::Display for Event {
                 write!(f, "{} is {state}", sensor.title())
             }
             Self::Ignored { topic, reason } => write!(f, "ignored a message on {topic}: {reason}"),
+            Self::ClicksDropped { so_far } => f.write_str(&dropped_clicks_text(*so_far)),
             Self::LimitReached { limit } => write!(f, "counted to its limit of {limit}"),
             Self::Odd { odd, so_far: 1 } => odd.fmt(f),
             Self::Odd { odd, so_far } => write!(f, "{odd}; {so_far} so far"),
         }
     }
+}
+
+/// "dropped its 10 oldest changes, because 1,000 newer ones waited for the broker".
+pub fn dropped_clicks_text(count: u64) -> String {
+    let changes = if count == 1 {
+        "oldest change".to_owned()
+    } else {
+        format!("{} oldest changes", group_digits(count))
+    };
+    let limit = group_digits(MAX_CLICKS as u64);
+    format!("dropped its {changes}, because {limit} newer ones waited for the broker")
 }
 
 impl Event {
@@ -96,7 +112,7 @@ impl Event {
         if after.restored && !before.restored {
             events.push(Self::Restored);
         }
-        // Counters and tallies report events themselves. `told` counts these reports.
+        // Programs report some events themselves. `told` counts these reports.
         let (told, last) = &after.shown.told;
         if before.shown.told.0 != *told
             && let Some(event) = last

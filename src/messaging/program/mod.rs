@@ -13,7 +13,6 @@
 //! clocks and tasks.
 
 pub mod alarm;
-mod clicks;
 pub mod client;
 pub mod command;
 pub mod console;

@@ -21,6 +21,10 @@ pub struct ProgramState {
     pub remote_sensors: Vec<SensorState>,
     /// When a state last changed or was confirmed.
     pub updated: Option<Duration>,
+    /// When the last live message with states of another board came, and its topic.
+    pub last_received: Option<(Duration, Topic)>,
+    /// How many clicks were dropped, because too many waited for the broker.
+    pub dropped_clicks: u64,
     /// Whether all that the broker kept has arrived. Until then, own sensors may be unknown.
     pub restored: bool,
     /// Whether it waits for its [fence](super::fence). Until that is back, it shows no value that it

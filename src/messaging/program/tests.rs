@@ -332,8 +332,96 @@ fn clicks_before_the_fence_wait() {
     assert!(!bench.state().restored);
     bench.receive(ALL_TOPIC, r#"{"sensor_4": true, "sensor_5": false, "sensor_6": true}"#);
     let expected = r#"{"sensor_1": null, "sensor_2": null, "sensor_3": null, "sensor_4": false, "sensor_5": false, "sensor_6": true}"#;
-    assert_eq!(bench.return_fence(), published_on_all(expected));
+    let first = expected.replace(r#"_4": false"#, r#"_4": true"#);
+    assert_eq!(
+        bench.return_fence(),
+        [published_on_all(&first), published_on_all(expected)].concat()
+    );
     assert_eq!(bench.origin(4).map(|(origin, _)| origin), Some(Origin::Clicked));
+}
+
+/// Card 1, connected and with all sensors OK. It has made the publication with the token 1.
+fn running_card1() -> Bench {
+    let mut bench = Bench::card1();
+    bench.connect();
+    bench.receive(CARD1_TOPIC, r#"{"sensor_1": true, "sensor_2": true, "sensor_3": true}"#);
+    bench.return_fence();
+    bench
+}
+
+/// The sensors of each payload: `O` for OK, and `K` for KO.
+fn letters(publications: &Publications) -> Vec<String> {
+    let letter = |value: &str| if value.starts_with("true") { 'O' } else { 'K' };
+    publications.iter().map(|(_, json)| json.split(": ").skip(1).map(letter).collect()).collect()
+}
+
+#[test]
+fn each_click_of_an_outage_is_published_in_order() {
+    for (clicks, expected) in [
+        (&[][..], &["OOO"][..]),
+        (&[1], &["KOO"]),
+        (&[1, 1], &["KOO", "OOO"]),
+        (&[1, 1, 1], &["KOO", "OOO", "KOO"]),
+        (&[2, 3, 2], &["OKO", "OKK", "OOK"]),
+    ] {
+        let mut bench = running_card1();
+        bench.disconnect();
+        for sensor in clicks {
+            assert_eq!(bench.toggle(*sensor), []);
+        }
+        assert_eq!(letters(&bench.connect()), expected, "{clicks:?}");
+    }
+}
+
+/// A client drops what it has not sent when its connection ends. It recognizes the rest by the tokens.
+#[test]
+fn a_new_connection_repeats_the_unacknowledged_clicks_with_their_tokens() {
+    let mut bench = running_card1();
+    for sensor in [1, 2, 3, 1] {
+        bench.toggle(sensor);
+    }
+    bench.input(Input::Acknowledged(Token(2)));
+    bench.disconnect();
+    let outputs = bench.input(Input::Connected { session_present: true });
+    let tokens = outputs.iter().filter_map(|output| match output {
+        Output::Publish(Token(number), _) => Some(*number),
+        Output::Subscribe(_) => None,
+    });
+    assert_eq!(tokens.collect::<Vec<_>>(), [3, 4, 6], "the current state stands for the last one");
+    bench.disconnect();
+    bench.toggle(2);
+    assert_eq!(letters(&bench.connect()), ["KKO", "KKK", "OKK", "OOK"]);
+}
+
+#[test]
+fn of_too_many_clicks_the_oldest_are_dropped_and_counted() {
+    let mut bench = running_card1();
+    bench.disconnect();
+    bench.toggle(3);
+    for _ in 0..1008 {
+        bench.toggle(1);
+    }
+    bench.toggle(2);
+    assert_eq!(bench.state().dropped_clicks, 10);
+    let told = bench.state().shown.told.1.as_ref().map(ToString::to_string);
+    let text = "dropped its 10 oldest changes, because 1,000 newer ones waited for the broker";
+    assert_eq!(told.as_deref(), Some(text));
+    let published = letters(&bench.connect());
+    assert_eq!((published.len(), &*published[0], &*published[999]), (1000, "OOK", "OKK"));
+}
+
+#[test]
+fn the_echoes_of_many_clicks_cause_no_further_publication() {
+    let mut bench = running_card1();
+    bench.disconnect();
+    for sensor in [1, 2, 3].repeat(10) {
+        bench.toggle(sensor);
+    }
+    let published = bench.connect();
+    bench.return_fence();
+    for (topic, payload) in published {
+        assert_eq!(bench.receive(&topic, &payload), []);
+    }
 }
 
 /// A clicked sensor is marked `unsent` until the broker acknowledges a publication made after the

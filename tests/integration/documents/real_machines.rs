@@ -159,7 +159,7 @@ fn a_failure_is_published_behind_a_flood_of_input_lines() {
             r#"flood() { yes $'{"sensor_1": false}\n{"sensor_1": true}' | head -n 200000; }
             { flood; echo '{"sensor_2": false}'; cat; } | twinboard ./programs --program card1_monitor"#,
         );
-        card1.logs("lines that wait are merged");
+        card1.logs("its oldest lines are merged");
         assert!(card1.shows("ox").len() < 100_000);
         one.run("exec mosquitto_sub -p 2883 -t sensors/card1").shows("ox");
     });

@@ -17,7 +17,7 @@ use crate::world::fixtures::builtin_system;
 
 /// A defect, and in which scenario it is found within how many seeds. The scenario `short-queues` is
 /// in `tests/fixtures`.
-const FOUND: [(Defect, &str, u64); 31] = [
+const FOUND: [(Defect, &str, u64); 30] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
     (Defect::ForgetsInbound, "dual-board", 1),
     (Defect::SkipsStoringInbound, "dual-board", 29),
@@ -43,7 +43,6 @@ const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::BridgeCapsQos, "dual-board", 1),
     (Defect::DiskLosesDeliveryState, "dual-board", 9),
     (Defect::PublishesDefaults, "dual-board", 8),
-    (Defect::SkipsUnchangedState, "dual-board", 1),
     (Defect::SubscribesOnce, "short-queues", 22),
     (Defect::CountsUnacknowledged, "counting", 1),
     (Defect::PassesOnToPeers, "redundant-tree", 1),

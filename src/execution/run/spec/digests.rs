@@ -5,14 +5,8 @@ use twinboard_configuration::files::folder::Folder;
 
 /// Pairs of digests, of a released built-in scenario and of the present one, whose files differ only in comments, in
 /// the description, in what the script says, in listeners for clients from outside, or in the names of stores.
-pub(crate) const EQUIVALENT: [(&str, &str); 6] = [
-    ("ae58118f", "77c71ac2"),
-    ("dfc690c9", "77c71ac2"),
-    ("c203b44c", "77c71ac2"),
-    ("a6cc1ae8", "77c71ac2"),
-    ("7770ab1d", "6ca64b59"),
-    ("c0ca0d7a", "9597053b"),
-];
+pub(crate) const EQUIVALENT: [(&str, &str); 2] =
+    [("7770ab1d", "6ca64b59"), ("c0ca0d7a", "9597053b")];
 
 /// The files that a built-in scenario had before a change that gives another run.
 struct Earlier {
@@ -27,6 +21,15 @@ const PRIMARY: (&str, &str) = ("primary.conf", include_str!("earlier/primary-bac
 const BACKUP: (&str, &str) = ("backup.conf", include_str!("earlier/primary-backup/backup.conf"));
 
 const EARLIER: &[Earlier] = &[
+    // The script restarted card 2 while all its sensors were OK.
+    Earlier {
+        scenario: "dual-board",
+        digests: &[
+            "b6d3e692", "e9ee333e", "2eb2a6fd", "ae58118f", "dfc690c9", "c203b44c", "a6cc1ae8",
+            "77c71ac2",
+        ],
+        files: &[("scenario.toml", include_str!("earlier/dual-board/scenario.toml"))],
+    },
     // The gateway's own broker had no subscriber.
     Earlier {
         scenario: "gateway",

@@ -454,19 +454,38 @@ mod tests {
         }
     }
 
+    /// Acknowledges each message, as a broker does, until none follows. Returns the states.
+    fn drain(monitor: &mut Running, mut awaited: Vec<Token>) -> Vec<Message> {
+        let mut states = Vec::new();
+        while !awaited.is_empty() {
+            for output in
+                monitor.program.handle(monitor.now, Input::Acknowledged(awaited.remove(0)))
+            {
+                let Output::Publish(token, message) = output else { continue };
+                awaited.extend((message.qos > QoS::AtMostOnce).then_some(token));
+                states.extend(message.retain.then_some(message));
+            }
+        }
+        states
+    }
+
     #[test]
-    fn changes_that_are_too_fast_for_the_broker_become_one_message() {
+    fn of_changes_that_are_too_fast_for_the_broker_the_last_thousand_wait() {
         let mut monitor = Running::new(&CARD1, "");
         monitor.program.set_unread(&UnreadSensors::default());
         let published = (0..5_000).flat_map(|_| monitor.handle(Input::Toggle(1.into())));
         assert_eq!(published.count(), 100);
         monitor.handle(Input::Toggle(2.into()));
-        let last = monitor.handle(Input::Acknowledged(Token(2))).remove(0);
-        assert_eq!(last.payload, r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#);
+        let later = drain(&mut monitor, vec![Token(2)]);
+        assert_eq!((later.len(), monitor.program.state().dropped_clicks), (1000, 3901));
+        assert_eq!(
+            later[999].payload,
+            r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#
+        );
     }
 
     #[test]
-    fn changes_with_qos_0_are_merged_and_not_confirmed_until_the_broker_has_read_them() {
+    fn changes_with_qos_0_wait_and_are_not_confirmed_until_the_broker_has_read_them() {
         let keys = "qos = 0\nheartbeat = 'one'\nheartbeat_states = [1]";
         let mut monitor = Running::new(&CARD1, keys);
         monitor.program.set_unread(&UnreadSensors::default());
@@ -487,9 +506,8 @@ mod tests {
         let late = monitor.run(4, &[]).pop().expect("a heartbeat");
         assert_eq!(late.payload, r#"{"changes":0,"states":{"1":null}}"#);
 
-        let last = monitor.handle(Input::Acknowledged(awaited[0])).remove(0);
+        let last = drain(&mut monitor, awaited).pop().expect("a state");
         assert_eq!(last.payload, r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#);
-        monitor.handle(Input::Acknowledged(awaited[1]));
         let current = monitor.run(2, &[]).remove(0);
         assert_eq!(current.payload, r#"{"changes":0,"states":{"1":true}}"#);
     }

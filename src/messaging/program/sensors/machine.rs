@@ -9,17 +9,20 @@
 //!         sensors of the topic are known             each message on an `always` topic
 //! ```
 //! A publication must not replace a value that a broker kept with a null or a default. So before the fence of the
-//! current connection is back, a topic is published only if all its sensors are known. Until then, clicks wait and are
+//! current connection is back, a topic is published only if all its sensors are known. Until then, [`Clicks`] wait and are
 //! shown as not acknowledged.
 //!
 //! - A known own sensor is never changed by a message. An unknown one takes what the first topic says that knows it, or
 //!   else its start value, but only when all other boards that may know it have been heard.
-//!   If another board's retained copy has the same value, that copy counts as its source.
+//!   If another board's retained copy has the same value, that copy counts as its source. A topic that the board
+//!   publishes without the retain flag comes last, because its retained message is an old one.
 //! - A sensor of another board follows its first topic. The others only fill it while it is unknown.
 //!
 //! Start reading at `handle`, near the end: it applies one input, and then publishes the topics
 //! that are marked `must_publish`. A topic with the setting `always` causes publications even if
 //! its message changes nothing.
+
+mod publishing;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -28,6 +31,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
+use super::clicks::Clicks;
 use super::handover::{Handover, KeptState, OldPublishers};
 use super::heartbeat::{Heartbeats, UnreadSensors};
 use super::payload::{self, Unread};
@@ -39,16 +43,11 @@ use super::values::next_value;
 use super::{SensorSettings, SensorTopic};
 use crate::defect::{self, Defect};
 use crate::mqtt::{Filter, Message, QoS, Topic};
-use crate::program::clicks::Clicks;
 use crate::program::fence::Fence;
 use crate::program::sensor::{self, Kept, Liveness, Origin, SensorName, SensorState, StateMessage};
 use crate::program::state::{Level, Line};
 use crate::program::{ConnectionState, Input, Output, Program, ProgramState, Token};
 use crate::text::{joined, visible};
-
-/// How many of its own payloads a board recognizes when they come back. Only one is on its way at a time; the rest are
-/// duplicates.
-const MAX_ECHOES: usize = 8;
 
 /// A board with sensors.
 #[derive(Debug, Clone)]
@@ -227,8 +226,10 @@ impl Sensors {
         if self.values[place].is_some() {
             return None;
         }
+        let mut topics: Vec<_> = self.topics_of(place).collect();
+        topics.sort_by_key(|(topic, _)| topic.publish && !topic.retain);
         // A broker may have kept a value from before the user changed the values of the sensor.
-        let mut kept = self.topics_of(place).filter_map(|(topic, state)| {
+        let mut kept = topics.into_iter().filter_map(|(topic, state)| {
             let message = state.known.get(&place)?;
             self.settings.sensors[place].has(&message.value).then_some((topic, message))
         });
@@ -432,6 +433,13 @@ impl Sensors {
             if !found.is_empty() && found.iter().all(agrees) {
                 self.state.updated = Some(now);
             }
+            let SensorTopic { topic, publish, .. } = &self.settings.topics[at];
+            let is_remote = |(place, _): &(Option<usize>, Value)| {
+                place.is_some_and(|place| !self.settings.sensors[place].is_own())
+            };
+            if !publish && kept.is_none() && found.iter().any(is_remote) {
+                self.state.last_received = Some((now, topic.clone()));
+            }
             if self.settings.topics[at].always {
                 self.publish_soon(|_| true);
             }
@@ -487,8 +495,8 @@ impl Sensors {
             None => Some(next_value(sensor, self.values[place].as_ref(), &mut self.random)),
         };
         let Some(value) = value else { return };
-        self.clicks.click(place);
         self.set(place, value, Origin::Clicked, now);
+        self.add_click(place);
         self.state.updated = Some(now);
         let all_known = self.state.own_sensors.iter().all(|sensor| sensor.state.is_some());
         self.state.restored |= all_known && self.fence.is_back;
@@ -510,57 +518,6 @@ impl Sensors {
         }
     }
 
-    /// The publications that are needed and allowed now.
-    fn publications(&mut self, now: Duration) -> Vec<Output> {
-        if self.send_window.is_full() {
-            return Vec::new();
-        }
-        let settings = Arc::clone(&self.settings);
-        let is_online = self.state.connection.is_online();
-        let mut outputs = Vec::new();
-        for (topic, state) in settings.topics.iter().zip(&mut self.topics) {
-            let mut values = topic.keys.iter().filter_map(|(_, place)| self.values.get((*place)?));
-            // Before the fence is back, a null for an unknown sensor could replace a retained
-            // value.
-            let is_safe = self.fence.is_back || values.clone().all(Option::is_some);
-            let is_empty = values.all(Option::is_none);
-            if !state.must_publish || !is_online || !is_safe || is_empty {
-                continue;
-            }
-            state.must_publish = false;
-            let payload = payload::encode(topic, &self.values, |place| {
-                // Others would take null from a sensor's own board for its failure.
-                self.read_rules.null_means_unknown || !settings.sensors[place].is_own()
-            });
-            if defect::is_planted(Defect::SkipsUnchangedState)
-                && state.last_payload.as_ref() == Some(&payload)
-            {
-                continue;
-            }
-            self.published += 1;
-            let token = Token(self.published);
-            if topic.qos == QoS::AtMostOnce {
-                self.clicks.published_with_qos_0(|place| topic.has(place));
-            } else {
-                self.clicks.published(token, |place| topic.has(place));
-            }
-            if self.is_on_real_machine {
-                self.send_window.note_state(now, token, topic.qos);
-            }
-            if state.echoes.len() == MAX_ECHOES {
-                state.echoes.pop_front();
-            }
-            state.echoes.push_back(payload.clone());
-            state.last_payload = Some(payload.clone());
-            let SensorTopic { topic, qos, retain, .. } = topic.clone();
-            outputs.push(Output::Publish(token, Message::new(topic, payload, qos, retain)));
-        }
-        if self.send_window.needs_probe() {
-            outputs.push(self.probe(now));
-        }
-        outputs
-    }
-
     /// States that are published on request change no sensor, so a line tells of them.
     fn show_republication(&mut self, now: Duration, publications: &[Output]) {
         let topics = publications.iter().filter_map(|output| match output {
@@ -574,15 +531,6 @@ impl Sensors {
             let text = format!("Published {} again.", joined(topics, "and"));
             self.state.shown.lines = vec![Line { at: Some(now), text, level: Level::Normal }];
         }
-    }
-
-    /// A probe for the [`SendWindow`]. It has the fence's topic, because each ACL must allow that.
-    fn probe(&mut self, now: Duration) -> Output {
-        self.published += 1;
-        let token = Token(self.published);
-        self.send_window.note_probe(now, token);
-        let topic = self.fence.topic.clone();
-        Output::Publish(token, Message::new(topic, "probe", QoS::AtLeastOnce, false))
     }
 
     /// Begins a connection: marks all topics for publication, and returns the SUBSCRIBE.
@@ -671,11 +619,13 @@ impl Sensors {
 
 impl Program for Sensors {
     fn handle(&mut self, now: Duration, input: Input) -> Vec<Output> {
+        let mut repetitions = Vec::new();
         let mut output = None;
         let mut online = None;
         let is_asked_to_publish = matches!(input, Input::PublishNumbers(_));
         match input {
             Input::Connected { session_present } => {
+                repetitions = self.clicks.repetitions();
                 output = Some(self.connected(now, session_present));
                 if let Some(message) = self.remote.online.clone() {
                     self.published += 1;
@@ -703,7 +653,7 @@ impl Program for Sensors {
             Input::Acknowledged(token) if Fence::is_token(token) => {}
             Input::Acknowledged(token) => {
                 self.send_window.acknowledge(token);
-                self.clicks.sent(token);
+                self.clicks.acknowledge(token);
             }
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
@@ -725,7 +675,8 @@ impl Program for Sensors {
         if is_asked_to_publish {
             self.show_republication(now, &publications);
         }
-        let outputs = publications.into_iter().chain(output).chain(online).collect();
+        let outputs =
+            repetitions.into_iter().chain(publications).chain(output).chain(online).collect();
         self.update_state(now);
         outputs
     }
@@ -742,7 +693,7 @@ impl Program for Sensors {
                 state.was_heard |= has_brought_it && old.of.is_some();
             }
             if old.unsent {
-                self.clicks.click(place);
+                self.add_click(place);
             }
             if let Some(shown) = self.shown(place) {
                 shown.message = old.message;

@@ -10,6 +10,7 @@
 //!                           payload: JSON or plain text <--- MQTT
 //! ```
 
+mod clicks;
 mod confirmation;
 pub mod handover;
 pub mod heartbeat;
@@ -25,6 +26,7 @@ mod send_window;
 mod tile;
 pub(super) mod values;
 
+pub use clicks::MAX_CLICKS;
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::mqtt::QoS;
 use crate::program::Token;
 
-/// While this many states wait for the broker, further changes are merged.
+/// While this many states wait for the broker, further clicks wait in the program.
 const MAX_STATES: usize = 100;
 /// This is half of the window, so that the program can go on while a probe is on its way.
 const STATES_PER_PROBE: usize = MAX_STATES / 2;

@@ -6,8 +6,8 @@
 //! the changes that belong together, and then prints the states as one line of the same form.
 //! For the status of a service, that line also marks each state that is not current.
 //!
-//! If lines come faster than the program sets its sensors, those that wait are merged. Otherwise, the
-//! program would fall ever further behind, and confirm old states.
+//! If lines come faster than the program sets its sensors, the oldest of too many are merged. Otherwise,
+//! the program would fall ever further behind, and confirm old states.
 
 use std::sync::Arc;
 use std::thread;
@@ -19,9 +19,9 @@ use parking_lot::Mutex;
 use twinboard_configuration::system::{Action, Command, NodeName};
 use twinboard_execution::trace::{Entry, EntryHandler, Event};
 use twinboard_execution::world::request::Request;
-use twinboard_messaging::program::sensors::Sensor;
 use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
 use twinboard_messaging::program::sensors::lines::{self, SensorLines};
+use twinboard_messaging::program::sensors::{MAX_CLICKS, Sensor};
 use twinboard_messaging::program::{self, SensorName, Setup};
 use twinboard_messaging::text::joined;
 
@@ -46,8 +46,6 @@ const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 /// A change within this time after a status waits for the next one. That script shows a status only
 /// if no further one waits.
 const STATUS_PAUSE: Duration = Duration::from_millis(100);
-/// If input lines have been waiting for this long without a break, they are merged.
-const MAX_INPUT_DELAY: Duration = Duration::from_secs(1);
 
 pub(super) struct SensorPipe {
     program: NodeName,
@@ -66,9 +64,8 @@ pub(super) struct SensorPipe {
     pub(super) trust: Arc<Mutex<TrustBySensor>>,
     prints_status: bool,
     line_number: u64,
-    /// Since when further input lines have been waiting without a break.
-    behind_since: Option<Instant>,
-    has_merged: bool,
+    /// How many input lines were merged into later ones.
+    merged: usize,
     printer: StatePrinter,
     printed_at: Option<Instant>,
 }
@@ -104,8 +101,7 @@ impl SensorPipe {
             trust: Arc::default(),
             prints_status: std::env::var_os(PRINTS_STATUS).is_some(),
             line_number: 0,
-            behind_since: None,
-            has_merged: false,
+            merged: 0,
             printer: StatePrinter::start()?,
             printed_at: None,
         };
@@ -125,7 +121,8 @@ impl SensorPipe {
         let status_due = if self.prints_status { tick(STATUS_INTERVAL) } else { never() };
         loop {
             let (next_line, next_status) = if self.pending.is_empty() {
-                self.get_ready_for(&input);
+                // The program has set all sensors of the earlier lines.
+                *self.unread.lock() = self.readings.unread();
                 (input.clone(), status_due.clone())
             } else {
                 (never(), never())
@@ -158,14 +155,6 @@ impl SensorPipe {
                     self.print_if_changed();
                 }
             }
-        }
-    }
-
-    /// Notes that the program has set all sensors of the earlier lines.
-    fn get_ready_for(&mut self, input: &Receiver<String>) {
-        *self.unread.lock() = self.readings.unread();
-        if input.is_empty() {
-            self.behind_since = None;
         }
     }
 
@@ -243,18 +232,19 @@ impl SensorPipe {
         self.printed_at = Some(Instant::now());
     }
 
-    /// The next input line, and all that wait behind it if the program is too far behind.
+    /// The next input line, and as many further ones that only [`MAX_CLICKS`] go on waiting.
     fn with_backlog(&mut self, line: String, input: &Receiver<String>) -> Vec<String> {
-        let mut lines = vec![line];
-        if input.is_empty() {
-            self.behind_since = None;
-        } else if self.behind_since.get_or_insert_with(Instant::now).elapsed() >= MAX_INPUT_DELAY {
-            lines.extend(input.try_iter().take(input.len()));
-            if !std::mem::replace(&mut self.has_merged, true) {
-                errln!("warning: the input is too fast, so lines that wait are merged.");
-            }
+        let surplus = input.len().saturating_sub(MAX_CLICKS);
+        let before = self.merged;
+        self.merged += surplus;
+        // A warning comes each time that the count has another digit.
+        if self.merged.checked_ilog10() > before.checked_ilog10() {
+            errln!(
+                "warning: the input is too fast, so its oldest lines are merged: {} so far.",
+                self.merged
+            );
         }
-        lines
+        [line].into_iter().chain(input.try_iter().take(surplus)).collect()
     }
 
     /// Gives each sensor the last value that these lines have for it.
@@ -314,14 +304,15 @@ mod tests {
     }
 
     #[test]
-    fn lines_after_a_pause_are_not_merged() {
-        let mut pipe = pipe();
-        pipe.behind_since = Instant::now().checked_sub(MAX_INPUT_DELAY);
-        let (script, input) = unbounded();
-        for expected in [&["first", "second"][..], &["first"]] {
-            script.send("second".to_owned()).expect("a receiver");
-            assert_eq!(pipe.with_backlog("first".to_owned(), &input), expected);
-            pipe.get_ready_for(&input);
+    fn only_the_oldest_of_more_than_a_thousand_waiting_lines_are_merged() {
+        for (waiting, expected) in [(500, &["0"][..]), (1000, &["0"]), (1002, &["0", "1", "2"])] {
+            let mut pipe = pipe();
+            let (script, input) = unbounded();
+            for number in 1..=waiting {
+                script.send(number.to_string()).expect("a receiver");
+            }
+            assert_eq!(pipe.with_backlog("0".to_owned(), &input), expected);
+            assert_eq!(pipe.merged, expected.len() - 1);
         }
     }
 

@@ -1,5 +1,5 @@
-//! The log of a program without a window: the state of its connection, and which of its states can
-//! be trusted. Each has a line when it changes.
+//! The log of a program without a window: the state of its connection, which of its states can
+//! be trusted, and whether it drops changes. Each has a line when it changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use twinboard_execution::world::snapshot::{ProgramView, Snapshot};
 use twinboard_messaging::program::sensor::Liveness;
-use twinboard_messaging::program::{ConnectionState, ProgramState, SensorName};
+use twinboard_messaging::program::{ConnectionState, Event, ProgramState, SensorName};
 use twinboard_messaging::text::visible;
 
 /// Whether the state of another board's sensor is current.
@@ -24,15 +24,15 @@ pub(super) type TrustBySensor = BTreeMap<SensorName, Trust>;
 pub(super) struct StatusLog {
     /// The address of the program's broker.
     address: String,
-    /// The last lines about the connection and about the states.
-    logged: [Option<String>; 2],
+    /// The last line about each of the three.
+    logged: [Option<String>; 3],
     /// What the last line says, for the status of a service.
     trust: Arc<Mutex<TrustBySensor>>,
 }
 
 impl StatusLog {
     pub(super) fn new(address: String, trust: Arc<Mutex<TrustBySensor>>) -> Self {
-        Self { address, logged: [None, None], trust }
+        Self { address, logged: Default::default(), trust }
     }
 
     /// The new lines. Each continues the name of the program.
@@ -64,8 +64,11 @@ impl StatusLog {
         }
         let states = states_line(&program.state, &trust);
         *self.trust.lock() = trust;
+        let told = program.state.shown.told.1.as_ref();
+        let dropped = told.filter(|event| matches!(event, Event::ClicksDropped { .. }));
         let mut changes = Vec::new();
-        for (logged, line) in self.logged.iter_mut().zip([connection, states]) {
+        let lines = [connection, states, dropped.map(Event::to_string)];
+        for (logged, line) in self.logged.iter_mut().zip(lines) {
             if *logged != line {
                 changes.extend(line.clone());
                 *logged = line;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::mqtt::{QoS, Topic};
+use twinboard_messaging::program::event::dropped_clicks_text;
 use twinboard_messaging::program::sensor::{self, Kept};
 use twinboard_messaging::program::sensors::SensorTopic;
 use twinboard_messaging::program::state::Line;
@@ -31,12 +32,16 @@ impl Activity {
         // In simulated time, a click can have the time of the start before it.
         let (last, (origin, changed_at)) =
             changes.max_by_key(|(_, (origin, at))| (*at, !is_of_start(*origin)))?;
+        let received = state.last_received.as_ref().filter(|(at, _)| *at > changed_at);
         if let Some(Line { at: Some(at), text, .. }) = state.shown.lines.last()
-            && *at >= changed_at
+            && *at >= received.map_or(changed_at, |(received_at, _)| *received_at)
         {
             return Some(Self { at: *at, texts: vec![text.clone(), "Published.".to_owned()] });
         }
         // A message that confirms the states changes no tile, but it has been received or published.
+        if let Some((at, topic)) = received {
+            return Some(Self { at: *at, texts: confirmation_texts(program, topic) });
+        }
         let confirmed_at = state.updated.unwrap_or(changed_at).max(changed_at);
         let (at, texts) = match origin {
             Origin::Restored | Origin::Assumed => (changed_at, start_texts(program, changed_at)),
@@ -44,9 +49,6 @@ impl Activity {
                 (confirmed_at, publication_texts(program, last))
             }
             Origin::Clicked | Origin::Measured => (changed_at, publication_texts(program, last)),
-            Origin::Live if state.own_sensors.is_empty() => {
-                (confirmed_at, arrival_texts(program, last))
-            }
             Origin::Live => (changed_at, arrival_texts(program, last)),
         };
         Some(Self { at, texts })
@@ -69,7 +71,11 @@ fn publication_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String>
     let topic = visible(topic);
     let is_click = matches!(sensor.origin, Some((Origin::Clicked, _)));
     let published = format!("Published {topic}.");
-    if sensor.unsent {
+    let dropped = program.state.dropped_clicks;
+    if sensor.unsent && dropped > 0 {
+        let short = format!("Dropped {}.", counted(dropped, "change"));
+        vec![format!("It has {}.", dropped_clicks_text(dropped)), short]
+    } else if sensor.unsent {
         vec![
             format!("Published {topic}. No acknowledgement yet."),
             "No acknowledgement yet.".into(),
@@ -89,9 +95,20 @@ fn publication_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String>
 
 fn arrival_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String> {
     let Some(message) = &sensor.message else { return vec!["Received a state.".to_owned()] };
-    let topic = visible(&message.topic);
+    reception_texts(&message.topic, published_topic(program, sensor))
+}
+
+/// A message that changes nothing is passed on only if its topic has the setting `always`.
+fn confirmation_texts(program: &ProgramView, received: &Topic) -> Vec<String> {
+    let topics = || program.setup.sensor_topics.iter();
+    let is_passed_on = topics().any(|topic| topic.topic == *received && topic.always);
+    reception_texts(received, topics().find(|topic| topic.publish && is_passed_on))
+}
+
+fn reception_texts(received: &Topic, published: Option<&SensorTopic>) -> Vec<String> {
+    let topic = visible(received);
     let mut texts = vec![format!("Received {topic}."), "Received a state.".to_owned()];
-    if let Some(published) = published_topic(program, sensor) {
+    if let Some(published) = published {
         texts.insert(0, format!("Received {topic}, and published {}.", visible(&published.topic)));
     }
     texts
@@ -111,7 +128,7 @@ fn start_texts(program: &ProgramView, at: Duration) -> Vec<String> {
         }
         (!topics.is_empty()).then(|| joined(topics.into_iter().map(visible), "and"))
     };
-    let assumed = sensors().filter(|sensor| matches!(sensor.origin, Some((Origin::Assumed, _))));
+    let assumed = sensors().filter(|sensor| sensor.origin == Some((Origin::Assumed, at)));
     let assumed: Vec<_> = assumed.map(|sensor| &sensor.name).collect();
     if !assumed.is_empty() {
         let long = format!("Started with the default for {}.", sensor::list(assumed));

@@ -3,6 +3,7 @@
 
 use egui::text::LayoutJob;
 use egui::{Align2, Rect, Ui};
+use twinboard_messaging::program::SensorState;
 
 use super::activity::Activity;
 use super::program_window::{self, Note, ProgramWindow};
@@ -62,14 +63,15 @@ fn line(window: &ProgramWindow<'_>, notes: &[Note]) -> Option<(Vec<String>, Leve
 
 /// "1 KO, 5 OK", and a shorter form with only the worst.
 fn totals(window: &ProgramWindow<'_>) -> [String; 2] {
-    let state = &window.program.state;
-    let (ok, ko, unknown) = state.counts();
-    let gone = state.remote_sensors.iter().filter(|sensor| sensor.is_source_gone()).count();
+    let is_old =
+        |sensor: &&SensorState| sensor.is_source_gone() || window.old_since(sensor).is_some();
+    let (old, current): (Vec<_>, Vec<_>) = window.program.state.sensors().partition(is_old);
+    let count = |state| current.iter().filter(|sensor| sensor.state == state).count();
     let counts = [
-        (ko, state_text(Some(false))),
-        (gone, "out of date"),
-        (unknown, "unknown"),
-        (ok, state_text(Some(true))),
+        (count(Some(false)), state_text(Some(false))),
+        (old.len(), "out of date"),
+        (count(None), "unknown"),
+        (count(Some(true)), state_text(Some(true))),
     ];
     let present = counts.into_iter().filter(|(count, _)| *count > 0);
     let parts: Vec<_> = present.map(|(count, words)| format!("{count} {words}")).collect();

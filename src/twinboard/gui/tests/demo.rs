@@ -67,7 +67,7 @@ fn a_wrong_direction_stops_the_demo_at_its_first_step() {
 }
 
 #[test]
-fn a_switch_during_the_demo_stops_it_and_starts_the_killed_monitor() {
+fn a_switch_during_the_demo_stops_it_and_starts_the_stopped_monitor() {
     let mut app = demo_after(&["Persistent session of Card 2 monitor"]);
     seconds_until(&mut app, "Step 3 of 12.");
     app.click_all(&["Persistent session of Card 2 monitor", "Close the confirmation"]);

@@ -171,6 +171,53 @@ fn the_readmes_steps_make_the_difference_that_it_promises() {
 }
 
 #[test]
+fn the_readme_works_from_top_to_bottom_in_one_sitting() {
+    let mut app = dual_board();
+    let shown = |app: &mut TestApp| tiles(&app.snapshot(), DISPLAY);
+    click(&mut app, &["Click sensor 2 of *", "Click sensor 4 of *", STOP, SENSOR_1]);
+    assert_eq!(shown(&mut app), "OKOKOO", "the display stands still");
+    click(&mut app, &[START]);
+    assert_eq!([shown(&mut app), tiles(&app.snapshot(), CARD2)], ["KKOKOO"; 2]);
+    click(&mut app, &["Cut cable *", SENSOR_1]);
+    assert_eq!(shown(&mut app), "KKOKOO");
+    click_named(&mut app, "\"Mend\" at the bridge");
+    assert_eq!(shown(&mut app), "OKOKOO");
+    click(&mut app, &["Slow motion*", SENSOR_1, "Next packet", "Break here"]);
+    app.frames(60);
+    click(&mut app, &["Next packet"; 4]);
+    app.expect(&["got it once"]);
+    click(&mut app, &["Slow motion*", "Reset"]);
+    for (label, result) in [
+        ("Retain", "Sensor 4 has lost its KO."),
+        ("Persistent session", "Card 2 monitor missed 1 message"),
+        ("Disk", "Sensor 4 has lost its KO."),
+    ] {
+        let (switch, clicks, _) = readme_row(label);
+        click(&mut app, &[&switch]);
+        for words in &clicks {
+            click_named(&mut app, words);
+        }
+        app.expect(&[result]);
+        click(&mut app, &[&switch]);
+        app.frames(60);
+    }
+}
+
+#[test]
+fn no_warning_of_an_experiment_stays_after_its_switch_is_back() {
+    let mut app = dual_board();
+    click(&mut app, &["Disk of Board 1's broker"]);
+    for words in named_clicks(&app).expect("clicks") {
+        click_named(&mut app, &words);
+    }
+    assert_eq!(app.verdict_level(), Level::Warn);
+    click(&mut app, &["Disk of Board 1's broker"]);
+    app.frames(100);
+    click(&mut app, &["Click sensor 2 of *"]);
+    assert_eq!(app.verdict_level(), Level::Good, "{:?}", app.names());
+}
+
+#[test]
 fn a_missed_message_is_named_by_its_change() {
     let mut app = dual_board();
     click(&mut app, &[SENSOR_1, "Click sensor 2 of *", SESSION, STOP, SENSOR_1, SENSOR_1, START]);

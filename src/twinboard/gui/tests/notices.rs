@@ -118,6 +118,7 @@ fn the_conclusion_of_a_simulated_script_stays_if_it_is_true() {
     let expected = lab
         .click("card1_monitor", 1)
         .click("card1_monitor", 3)
+        .click("card2_monitor", 4)
         .click("card2_monitor", 5)
         .snapshot();
     let mut app = TestApp::new(&failed);

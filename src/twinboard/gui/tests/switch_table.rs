@@ -251,12 +251,12 @@ fn the_display_gets_all_changes_only_with_a_session_and_qos_on_both_sides() {
 }
 
 #[test]
-fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
-    for (switch, is_used, is_restored) in [
-        (Retain(false), false, true),
-        (Retain(false), true, false),
-        (PersistentSession(false), true, true),
-        (Qos(QoS::AtMostOnce), true, true),
+fn card_1_restores_from_the_copy_whichever_of_its_switches_is_off() {
+    for (switch, is_used, source) in [
+        (Retain(false), false, "from the retained sensors/all"),
+        (Retain(false), true, "took sensors/all"),
+        (PersistentSession(false), true, "from the retained sensors/all"),
+        (Qos(QoS::AtMostOnce), true, "from the retained sensors/all"),
     ] {
         for is_power in BOTH {
             let case = format!("{switch:?}, used: {is_used}, power: {is_power}");
@@ -267,16 +267,54 @@ fn card_1_restores_from_the_copy_unless_it_has_an_old_retained_message() {
             } else {
                 lab.act(CARD1, Action::Restart)
             };
-            assert_eq!(
-                tiles(&lab.snapshot(), CARD1),
-                if is_restored { "OKO" } else { "OOO" },
-                "{case}"
-            );
+            assert_eq!(tiles(&lab.snapshot(), CARD1), "OKO", "{case}");
             let card_1 = TestApp::window(&lab.snapshot(), CARD1, DESKTOP);
-            let source =
-                if is_restored { "from the retained sensors/all" } else { "took sensors/card1" };
             assert!(card_1.shows_part(source), "{case}: {:?}", card_1.names());
-            check_texts(&mut lab, &case, &[(RETAIN_WAS_OFF, !is_restored)]);
+            check_texts(&mut lab, &case, &[(RETAIN_WAS_OFF, false)]);
+        }
+    }
+}
+
+/// The guide's experiment with the second rule.
+#[test]
+fn without_its_retain_flag_card_1_gets_a_ko_back_only_by_the_rule_for_sensors_all() {
+    let mut lab = lab_with(&[(CARD1, Retain(false))], true);
+    lab.click(CARD1, 2).act(CARD1, Action::Restart);
+    assert_eq!(tiles(&lab.snapshot(), CARD1), "OKO");
+
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    files.set_switch(CARD1, Retain(false)).expect("it has this switch");
+    let conf = files.files.get_mut("board2.conf").expect("a file");
+    *conf = conf.replace("sensors/all out 2", "sensors/all in 2");
+    run_files(&mut lab, &files);
+    lab.wait(Duration::from_secs(10)).click(CARD1, 3).act(CARD1, Action::Restart);
+    assert_eq!(&tiles(&lab.snapshot(), CARD1)[2..], "O");
+    window(&mut lab).expect(&["Sensor 3 has lost its KO."]);
+}
+
+#[test]
+fn a_ko_that_is_undone_while_its_broker_is_down_reaches_the_display() {
+    for (monitor, sensor, broker) in [(CARD1, 1, "board1"), (CARD2, 5, "board2")] {
+        for action in [Action::Stop, Action::Kill, Action::Freeze] {
+            let mut lab = lab_with(&[], false);
+            let since = lab.snapshot().entries.last_number();
+            lab.act(broker, action);
+            for _ in 0..30 {
+                lab.click(monitor, sensor);
+            }
+            lab.act(broker, if action == Action::Freeze { Action::Thaw } else { Action::Start });
+            lab.wait(Duration::from_secs(20));
+            let (snapshot, ko) = (lab.snapshot(), format!("\"sensor_{sensor}\": false"));
+            let mut are_ko = vec![false];
+            are_ko.extend(snapshot.entries.since(since).filter_map(|entry| {
+                let Event::Packet(packet) = &entry.event else { return None };
+                let publish = packet.publish().filter(|it| it.topic.as_str() == "sensors/all")?;
+                let is_new = packet.receiver().name() == DISPLAY && !publish.retain;
+                is_new.then(|| String::from_utf8_lossy(&publish.payload).contains(&ko))
+            }));
+            are_ko.dedup();
+            assert_eq!(are_ko.len() - 1, 30, "{monitor}, {action}");
+            check_no_alarm(&mut lab);
         }
     }
 }

@@ -134,13 +134,40 @@ fn the_notes_and_the_line_follow_a_click_and_a_restart() {
     let notes = "restored, restored, restored, was queued, was queued, was queued";
     let restore = "Queued: sensor 1 KO. Restored from the retained sensors/all.";
     expect(lab, CARD2, notes, restore);
-    // Card 1 publishes the same states again, which is not a change.
+    // Card 1 publishes the same states again, which changes no tile.
     lab.wait(Duration::from_mins(5)).act(CARD1, Action::Restart);
-    expect(lab, CARD2, notes, restore);
+    expect(lab, CARD2, notes, "Received sensors/card1, and published sensors/all.");
     expect(lab, CARD1, "restored, restored, restored", "Restored from the retained sensors/all.");
     lab.click(CARD2, 5);
     let notes = "restored, clicked, restored, -, -, -";
     expect(lab, CARD2, notes, "Published sensors/all. Its broker has it.");
+}
+
+#[test]
+fn a_reconnection_is_not_called_a_start() {
+    let lab = &mut SimLab::builtin("dual-board");
+    lab.cut(CARD2).click(CARD1, 2).mend(CARD2).wait(Duration::from_secs(5));
+    assert_eq!(notes_and_line(lab, CARD2).1, "Restored from the queued sensors/card1.");
+}
+
+#[test]
+fn the_display_does_not_count_the_states_behind_a_cut_bridge_as_ok() {
+    let lab = &mut SimLab::builtin("dual-board");
+    lab.click(CARD2, 4).cut("bridge_to_broker1").wait(Duration::from_secs(2));
+    on_laptop(&lab.snapshot(), DISPLAY).expect(&["1 KO, 3 out of date, 2 OK"]);
+}
+
+#[test]
+fn a_broker_in_simulated_time_says_so_beside_its_port() {
+    let mut app = TestApp::playing("dual-board", LAPTOP);
+    app.frames(10);
+    let painted = app.painted();
+    assert_eq!(
+        painted.iter().filter(|text| text.starts_with("simulated")).count(),
+        2,
+        "{painted:?}"
+    );
+    assert!(!painted.contains(&"port 1883"));
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn program_text(event: &ProgramEvent) -> (String, Level) {
     use ProgramEvent as E;
     let level = match event {
         E::Connected { .. } | E::Restored => Level::Good,
-        E::Disconnected { .. } | E::Odd { .. } => Level::Bad,
+        E::Disconnected { .. } | E::ClicksDropped { .. } | E::Odd { .. } => Level::Bad,
         E::Sensor { state: Some(false), .. } | E::Ignored { .. } => Level::Warn,
         E::Sensor { .. } | E::LimitReached { .. } => Level::Normal,
     };

@@ -193,7 +193,7 @@ fn the_demo_names_a_switch_of_a_node_at_the_steps_that_it_changes() {
         (CARD1, PersistentSession(false), "\"Persistent session\" is off", ""),
         (CARD2, qos0, "\"QoS\" is 0 on Card 2 monitor", "4 9"),
         (CARD2, qos1, "\"QoS\" is 1", ""),
-        (CARD2, Retain(false), "\"Retain\" is off on Card 2 monitor", "4"),
+        (CARD2, Retain(false), "\"Retain\" is off on Card 2 monitor", "4 stop"),
         (CARD2, PersistentSession(false), "\"Persistent session\" is off on Card 2 monitor", "4"),
         (DISPLAY, qos0, "\"QoS\" is 0", ""),
         (DISPLAY, qos1, "\"QoS\" is 1", ""),

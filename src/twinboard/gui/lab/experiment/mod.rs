@@ -182,23 +182,22 @@ impl Experiment {
         }
     }
 
-    /// Without the retain flag, a restart loses a change.
+    /// Without the retain flag, a restart loses a change, unless another board has a copy.
     fn restart(&self, cx: &ViewContext) -> Option<Vec<Step>> {
         let (host, program) = cx.program(&self.node)?;
+        let bridge = bridge_to_copy(cx, program);
         let mut steps = starts(cx, |board, node| {
-            *board == host.name && (node.as_str() == board.as_str() || *node == self.node)
+            let is_own = node.as_str() == board.as_str() || *node == self.node;
+            bridge.is_some() || (*board == host.name && is_own)
         });
-        if self.ready_at.is_some() && !program.run.is_alive() {
-            return Some(steps);
+        if self.ready_at.is_none() || program.run.is_alive() {
+            let mut pairs = program.state.own_sensors.iter().zip(&self.sensors);
+            let has_changed = pairs.any(|(now, before)| {
+                now.state.zip(before.state).is_some_and(|(now, before)| now != before)
+            });
+            steps.extend(put_at_risk(cx, program, bridge.as_ref(), has_changed)?);
+            steps.push(Step::Node(self.node.clone(), Action::Restart));
         }
-        let mut pairs = program.state.own_sensors.iter().zip(&self.sensors);
-        let has_changed = pairs.any(|(now, before)| {
-            now.state.zip(before.state).is_some_and(|(now, before)| now != before)
-        });
-        if !has_changed || !program.run.is_alive() {
-            steps.push(click(program, false)?);
-        }
-        steps.push(Step::Node(self.node.clone(), Action::Restart));
         Some(steps)
     }
 
@@ -243,33 +242,48 @@ impl Experiment {
         let (_, owner) = cx.programs().find(|(board, program)| {
             board.name == host.name && !program.state.own_sensors.is_empty()
         })?;
-        let place = owner.state.own_sensors.first()?.place;
-        let mut topics = owner.setup.sensor_topics.iter();
-        let has_copy = topics.any(|topic| topic.from.is_some() && topic.has(place));
-        let mut bridges = cx.brokers().flat_map(|(_, broker)| &broker.bridges);
-        let bridge = bridges.next().filter(|_| has_copy).map(|it| CableName::new(it.name.as_str()));
-        let mut steps = starts(cx, |board, _| *board == host.name || has_copy);
-        if self.ready_at.is_some() && !host.power {
-            steps.extend(bridge.map(Step::Mend));
-            return Some(steps);
+        let bridge = bridge_to_copy(cx, owner);
+        let mut steps = starts(cx, |board, _| *board == host.name || bridge.is_some());
+        if self.ready_at.is_none() || host.power {
+            let has_ko = owner.state.own_sensors.iter().any(|it| it.state == Some(false));
+            steps.extend(put_at_risk(cx, owner, bridge.as_ref(), has_ko)?);
+            steps.push(Step::PowerOffAndOn(host.name.clone()));
         }
-        let mut is_at_risk = owner.state.own_sensors.iter().any(|it| it.state == Some(false));
-        if let Some(bridge) = &bridge {
-            let is_cut = cut_cables(cx).any(|cable| cable == *bridge);
-            if !is_cut {
-                steps.push(Step::Cut(bridge.clone()));
-            }
-            let mut wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
-            is_at_risk = is_cut && wrong.any(|tile| tile.is_of(owner, &tile.truth.name));
-        }
-        if !is_at_risk || !owner.run.is_alive() {
-            steps.push(click(owner, false)?);
-        }
-        steps.push(Step::PowerOffAndOn(host.name.clone()));
         // The old copy then comes back over the bridge.
         steps.extend(bridge.map(Step::Mend));
         Some(steps)
     }
+}
+
+/// The bridge over which another board sends a copy of the program's own states.
+fn bridge_to_copy(cx: &ViewContext, owner: &ProgramView) -> Option<CableName> {
+    let place = owner.state.own_sensors.first()?.place;
+    owner.setup.sensor_topics.iter().find(|topic| topic.from.is_some() && topic.has(place))?;
+    let bridge = cx.brokers().flat_map(|(_, broker)| &broker.bridges).next()?;
+    Some(CableName::new(bridge.name.as_str()))
+}
+
+/// The steps after which a program has a state that a failure would lose. Without a `bridge` to a
+/// copy, `is_at_risk` says whether it has one already.
+fn put_at_risk(
+    cx: &ViewContext,
+    owner: &ProgramView,
+    bridge: Option<&CableName>,
+    mut is_at_risk: bool,
+) -> Option<Vec<Step>> {
+    let mut steps = Vec::new();
+    if let Some(bridge) = bridge {
+        let is_cut = cut_cables(cx).any(|cable| cable == *bridge);
+        if !is_cut {
+            steps.push(Step::Cut(bridge.clone()));
+        }
+        let mut wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
+        is_at_risk = is_cut && wrong.any(|tile| tile.is_of(owner, &tile.truth.name));
+    }
+    if !is_at_risk || !owner.run.is_alive() {
+        steps.push(click(owner, false)?);
+    }
+    Some(steps)
 }
 
 /// A click on an own sensor, if possible on one that then becomes KO.

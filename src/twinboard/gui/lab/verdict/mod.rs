@@ -116,7 +116,7 @@ impl Verdict {
         let has_lasting_breach = lasts("found", !cx.lab.breaches.is_empty());
         let mut breach = cx.verdict.breaches.first();
         let mut of_disk = breach.take_if(|_| settings::are_breaches_of_disk(cx));
-        of_disk.take_if(|_| settings::are_losses_outdated(cx));
+        of_disk.take_if(|_| settings::are_losses_outdated(cx, account));
         if breach.is_none() && has_lasting_breach {
             let is_of_disk = |found: &&Breach| settings::is_retained_lost_without_disk(cx, found);
             breach = cx.lab.breaches.iter().find(|found| !is_of_disk(found));

@@ -3,7 +3,7 @@
 
 use twinboard_execution::run::story::is_overwritten_by_rival;
 use twinboard_execution::trace::Event;
-use twinboard_execution::verdict::account::{Miss, Reason};
+use twinboard_execution::verdict::account::{Account, Miss, Outcome, Reason};
 use twinboard_execution::verdict::{Breach, Cause};
 use twinboard_execution::world::reading::lost_states::source_without_retain;
 
@@ -23,9 +23,11 @@ pub(super) fn are_breaches_of_disk(snapshot: &Snapshot) -> bool {
             .any(|miss| snapshot.lab.account.has_reason(Reason::Miss(miss)))
 }
 
-/// Whether only empty sessions were lost, and the user has switched a disk since.
-pub(super) fn are_losses_outdated(snapshot: &Snapshot) -> bool {
-    snapshot.verdict.counts.lost == 0 && snapshot.lab.totals.are_sessions_kept_since_switch
+/// Whether the user has switched a disk since the losses. `account` lacks what was before that.
+pub(super) fn are_losses_outdated(snapshot: &Snapshot, account: &Account) -> bool {
+    let has_new_loss =
+        snapshot.verdict.counts.lost > 0 && !account.exceptions(&[Outcome::Missed]).is_empty();
+    snapshot.lab.totals.are_sessions_kept_since_switch && !has_new_loss
 }
 
 /// Whether a finding about retained messages is a loss at a broker without a disk.

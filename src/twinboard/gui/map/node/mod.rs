@@ -251,6 +251,10 @@ impl NodeCard {
         {
             self.remarks.insert(0, format!("{}, text {port}", self.remarks[0]));
         }
+        // In simulated time, no port is open.
+        if snapshot.run_status.is_some() {
+            self.remarks = vec![format!("simulated, {}", self.remarks[0]), "simulated".to_owned()];
+        }
         if let Some(address) = snapshot.system.remote_address(host.name.as_str()) {
             self.remarks = vec![visible(address), "external".to_owned()];
         }
