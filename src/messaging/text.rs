@@ -99,6 +99,11 @@ pub fn capitalized(text: &str) -> String {
     chars.next().map_or_else(String::new, |first| first.to_uppercase().chain(chars).collect())
 }
 
+/// Whether a count is longer than it was. A log reports frequent events only then: the first, the tenth, the hundredth …
+pub fn has_more_digits(count: u64, before: u64) -> bool {
+    count.checked_ilog10() > before.checked_ilog10()
+}
+
 /// "1 session", "2 sessions".
 pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();

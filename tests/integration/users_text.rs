@@ -106,7 +106,7 @@ fn arguments_and_lines_of_files_stay_text_in_errors() {
     write_scenario(
         &folder.path().join("line"),
         &format!("title = 't'\n{BOARD}"),
-        &FORGED.replace('\n', "\r"),
+        &format!("{}\n", FORGED.replace('\n', "\r")),
     );
     for args in [["sim", "name"], ["check", "name"], ["sim", "line"], ["check", "line"]] {
         assert_is_text(&run(&args));

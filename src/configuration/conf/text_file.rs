@@ -40,6 +40,12 @@ fn decode(bytes: Vec<u8>) -> Result<String, String> {
     if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
         return Err("it is in UTF-16: save it as UTF-8".to_owned());
     }
+    // Such a file would be one line, and often one comment.
+    let lone_returns =
+        bytes.array_windows().filter(|[one, next]| *one == b'\r' && !b"\r\n".contains(next));
+    if lone_returns.count() > bytes.split(|byte| *byte == b'\n').skip(1).count() {
+        return Err("its lines end with CR alone: save it with LF or CRLF".to_owned());
+    }
     let bytes = match String::from_utf8(bytes) {
         Ok(text) => return Ok(text),
         Err(error) => error.into_bytes(),
@@ -79,6 +85,17 @@ mod tests {
         let why = "line 2 has characters that are not UTF-8: save it as UTF-8";
         check(b"port 1\ntopic K\xfcche\n", Err(why));
         check(b"\xff\xfep\0", Err("it is in UTF-16: save it as UTF-8"));
+    }
+
+    #[test]
+    fn a_file_whose_lines_end_with_cr_is_refused() {
+        for text in ["# a\rport 1\r", "# a\rport 1", "# a\r\rport 1\rlog_type all\r\n"] {
+            let why = read_from(text.as_bytes()).expect_err(text).to_string();
+            assert_eq!(why, "its lines end with CR alone: save it with LF or CRLF");
+        }
+        for text in ["port 1\r", "# a\r\nport 1\r\n", "# a\r\r\nport 1", "# a\rb\nport 1\n"] {
+            assert_eq!(read_from(text.as_bytes()).expect(text), text);
+        }
     }
 
     #[test]

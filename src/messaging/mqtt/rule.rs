@@ -167,6 +167,13 @@ impl BridgeRule {
         &self.pattern
     }
 
+    /// Whether both differ at most in their direction and their QoS.
+    pub fn has_same_topics(&self, other: &Self) -> bool {
+        self.pattern() == other.pattern()
+            && self.local_prefix() == other.local_prefix()
+            && self.remote_prefix() == other.remote_prefix()
+    }
+
     /// The prefix of the topics on the local broker. The remote prefix replaces it.
     pub fn local_prefix(&self) -> &str {
         &self.local_prefix

@@ -32,7 +32,7 @@ pub enum Event {
     },
     /// It ignored a message.
     Ignored { topic: String, reason: String },
-    /// A board dropped its oldest click: the first, the tenth, the hundredth …
+    /// A board dropped its oldest click: the first, the tenth, the hundredth …, or the last of a backlog.
     ClicksDropped { so_far: u64 },
     /// A counter reached its limit.
     LimitReached { limit: u64 },
@@ -112,7 +112,10 @@ impl Event {
         if after.restored && !before.restored {
             events.push(Self::Restored);
         }
-        // Programs report some events themselves. `told` counts these reports.
+        if after.clicks.reported_drops > before.clicks.reported_drops {
+            events.push(Self::ClicksDropped { so_far: after.clicks.reported_drops });
+        }
+        // Counters and tallies report events themselves. `told` counts these reports.
         let (told, last) = &after.shown.told;
         if before.shown.told.0 != *told
             && let Some(event) = last

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::Event;
 use super::sensor::{Liveness, SensorState};
+use super::sensors::Clicks;
 use crate::mqtt::Topic;
 
 /// Everything that a program shows. All times are times of its world.
@@ -23,8 +24,8 @@ pub struct ProgramState {
     pub updated: Option<Duration>,
     /// When the last live message with states of another board came, and its topic.
     pub last_received: Option<(Duration, Topic)>,
-    /// How many clicks were dropped, because too many waited for the broker.
-    pub dropped_clicks: u64,
+    /// The clicks that wait for the broker.
+    pub clicks: Clicks,
     /// Whether all that the broker kept has arrived. Until then, own sensors may be unknown.
     pub restored: bool,
     /// Whether it waits for its [fence](super::fence). Until that is back, it shows no value that it

@@ -12,9 +12,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::sensors::handover::Handover;
 use super::sensors::{CARD1, CARD2, DISPLAY};
 use super::{
-    ConnectionState, Input, Kind, Origin, Output, Program, ProgramState, SensorName, Setup, Token,
+    ConnectionState, Event, Input, Kind, Origin, Output, Program, ProgramState, SensorName, Setup,
+    Token,
 };
 use crate::mqtt::{Message, QoS, Topic};
 
@@ -387,27 +389,73 @@ fn a_new_connection_repeats_the_unacknowledged_clicks_with_their_tokens() {
         Output::Publish(Token(number), _) => Some(*number),
         Output::Subscribe(_) => None,
     });
-    assert_eq!(tokens.collect::<Vec<_>>(), [3, 4, 6], "the current state stands for the last one");
+    assert_eq!(tokens.collect::<Vec<_>>(), [3, 4, 5, 6], "the last one is the current state");
     bench.disconnect();
     bench.toggle(2);
     assert_eq!(letters(&bench.connect()), ["KKO", "KKK", "OKK", "OOK"]);
+}
+
+/// A fault can drop one PUBLISH, and let the next one pass.
+#[test]
+fn a_later_acknowledgement_does_not_count_for_an_earlier_click() {
+    let mut bench = running_card1();
+    bench.toggle(1); // publication 2
+    bench.toggle(1); // publication 3
+    bench.input(Input::Acknowledged(Token(3)));
+    assert!(bench.state().own_sensors[0].unsent);
+    bench.disconnect();
+    assert_eq!(letters(&bench.connect()), ["KOO", "OOO"]);
+    bench.input(Input::Acknowledged(Token(2)));
+    assert!(!bench.state().own_sensors[0].unsent);
+}
+
+#[test]
+fn no_click_shows_before_its_turn_although_its_sensor_was_unknown() {
+    let mut bench = Bench::card1();
+    // The first click on an unknown sensor makes it OK.
+    for sensor in [1, 1, 2, 2] {
+        bench.toggle(sensor);
+    }
+    bench.connect();
+    bench.receive(CARD1_TOPIC, r#"{"sensor_1": true, "sensor_2": true, "sensor_3": false}"#);
+    assert_eq!(letters(&bench.return_fence()), ["OOK", "KOK", "KOK", "KKK"]);
+}
+
+#[test]
+fn an_edited_program_publishes_the_clicks_of_the_old_one_once() {
+    let mut old = running_card1();
+    old.toggle(1);
+    old.disconnect();
+    for sensor in [1, 2, 3] {
+        old.toggle(sensor);
+    }
+    let setup = Setup::parse(&CARD1, CARD1.name, "").expect("it needs no keys");
+    let mut new = Bench::card1();
+    new.program.take_over(Handover::new(&setup, old.state(), false, &setup));
+    assert_eq!(letters(&new.connect()), ["KOO", "OOO", "OKO", "OKK"]);
 }
 
 #[test]
 fn of_too_many_clicks_the_oldest_are_dropped_and_counted() {
     let mut bench = running_card1();
     bench.disconnect();
+    let before = bench.state().clone();
     bench.toggle(3);
-    for _ in 0..1008 {
+    for _ in 0..1010 {
         bench.toggle(1);
     }
     bench.toggle(2);
-    assert_eq!(bench.state().dropped_clicks, 10);
-    let told = bench.state().shown.told.1.as_ref().map(ToString::to_string);
-    let text = "dropped its 10 oldest changes, because 1,000 newer ones waited for the broker";
-    assert_eq!(told.as_deref(), Some(text));
+    let during = bench.state().clone();
+    assert_eq!(during.clicks.dropped, 12);
     let published = letters(&bench.connect());
     assert_eq!((published.len(), &*published[0], &*published[999]), (1000, "OOK", "OKK"));
+    for (before, after, count) in [(&before, &during, 10), (&during, bench.state(), 12)] {
+        let events = Event::between(before, after);
+        let text = format!(
+            "dropped its {count} oldest changes, because 1,000 newer ones waited for the broker"
+        );
+        assert!(events.iter().any(|event| event.to_string() == text), "{events:?}");
+    }
 }
 
 #[test]
@@ -424,7 +472,7 @@ fn the_echoes_of_many_clicks_cause_no_further_publication() {
     }
 }
 
-/// A clicked sensor is marked `unsent` until the broker acknowledges a publication made after the
+/// A clicked sensor is marked `unsent` until the broker has acknowledged the publication of each
 /// click. Tokens number a program's publications from 1.
 #[test]
 fn a_click_is_sent_when_its_publication_is_acknowledged() {

@@ -50,13 +50,13 @@ fn open_lesson(args: &LessonArgs) -> anyhow::Result<ExitCode> {
     let next = builtin_names().find(|name| !finished.iter().any(|done| done == name));
     let named = args.lessons.first().map(String::as_str);
     let name = named.or(next).or(builtin_names().next()).unwrap_or_default();
-    let folder = folder(name)?;
-    if let Err(why) = gui::display_available() {
-        outln!("The lessons are {}.", joined(builtin_names(), "and"));
-        outln!("`twinboard web` serves them to a browser.");
-        return Err(why.into());
-    }
-    windows::show_lesson(folder.in_language(&sys_locale::get_locale().unwrap_or_default()))
+    let folder = folder(name)?.in_language(&sys_locale::get_locale().unwrap_or_default());
+    windows::show_lesson(folder).inspect_err(|why| {
+        if why.is::<gui::DisplayError>() {
+            outln!("The lessons are {}.", joined(builtin_names(), "and"));
+            outln!("`twinboard web` serves them to a browser.");
+        }
+    })
 }
 
 fn check_lessons(args: &LessonArgs, offset: UtcOffset) -> anyhow::Result<ExitCode> {

@@ -120,7 +120,9 @@ pub(crate) fn windows(windows: &Windows, offset: UtcOffset) -> anyhow::Result<Ex
     let keeper = Arc::clone(&lab.keeper);
     lab.end();
     match shown? {
-        Some(next) => open_next(&next, &keeper.choose(&next), &windows.variables()),
+        Some(next) => {
+            open_next(&next, &keeper.engines_for(&next), Some(&keeper.root), &windows.variables())
+        }
         None => Ok(ExitCode::SUCCESS),
     }
 }
@@ -275,12 +277,9 @@ pub(super) fn ask_and_restart(
         let status = match gui::correct(&folder.name, correction)? {
             Some(gui::AfterCorrection::Start) => start_again(program)?,
             Some(gui::AfterCorrection::OpenAnother(choice)) => {
-                if let Some(root) = root {
-                    root.note_choice(&choice);
-                }
                 let engine =
                     choice.engine.clone().map(|engine| EngineOverride { board: None, engine });
-                open_next(&choice, engine.as_slice(), variables)?
+                open_next(&choice, engine.as_slice(), root, variables)?
             }
             None => ExitCode::FAILURE,
         };
@@ -300,11 +299,15 @@ pub(super) fn ask_and_restart(
 fn open_next(
     next: &gui::Choice,
     engines: &[EngineOverride],
+    root: Option<&DataRoot>,
     variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<ExitCode> {
+    if let Some(root) = root {
+        root.note_choice(next);
+    }
     let mut program = process::Command::new(open::program_path()?);
     program.envs(next_variables(next)).envs(variables.iter().cloned());
-    program.args(next_arguments(next, engines));
+    program.args(next_arguments(next, engines, root));
     start_again(program)
 }
 
@@ -316,8 +319,14 @@ fn next_variables(next: &gui::Choice) -> [(OsString, OsString); 3] {
         .map(|(name, value)| (name.into(), value.into()))
 }
 
-/// The command line that opens a choice.
-fn next_arguments(next: &gui::Choice, engines: &[EngineOverride]) -> Vec<String> {
+/// The command line that opens a choice. A return to the dual board has the engine that `root` remembers.
+fn next_arguments(
+    next: &gui::Choice,
+    engines: &[EngineOverride],
+    root: Option<&DataRoot>,
+) -> Vec<String> {
+    let chosen = root.filter(|_| next.is_return).and_then(DataRoot::chosen_engine);
+    let engines = if chosen.is_some() { chosen.as_slice() } else { engines };
     let scenario = next.scenario.as_str();
     let words: &[&str] = match next.mode {
         gui::Mode::Real => &[scenario],
@@ -484,8 +493,8 @@ fn show_simulated(
     worker.end();
     match shown? {
         Some(next) => {
-            let engines = keeper.map_or_default(|keeper| keeper.choose(&next));
-            open_next(&next, &engines, variables.as_slice())
+            let engines = keeper.map_or_default(|keeper| keeper.engines_for(&next));
+            open_next(&next, &engines, root.as_ref(), variables.as_slice())
         }
         None => Ok(ExitCode::SUCCESS),
     }

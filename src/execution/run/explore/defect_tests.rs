@@ -15,9 +15,8 @@ use super::{attempt, schedule};
 use crate::testing::sample;
 use crate::world::fixtures::builtin_system;
 
-/// A defect, and in which scenario it is found within how many seeds. The scenario `short-queues` is
-/// in `tests/fixtures`.
-const FOUND: [(Defect, &str, u64); 30] = [
+/// A defect, and in which scenario it is found within how many seeds. The scenario is built in, or one of [`FIXTURES`].
+const FOUND: [(Defect, &str, u64); 31] = [
     (Defect::AcksBeforeCommit, "dual-board", 4),
     (Defect::ForgetsInbound, "dual-board", 1),
     (Defect::SkipsStoringInbound, "dual-board", 29),
@@ -43,6 +42,7 @@ const FOUND: [(Defect, &str, u64); 30] = [
     (Defect::BridgeCapsQos, "dual-board", 1),
     (Defect::DiskLosesDeliveryState, "dual-board", 9),
     (Defect::PublishesDefaults, "dual-board", 8),
+    (Defect::SkipsUnchangedState, "foreign-message", 9),
     (Defect::SubscribesOnce, "short-queues", 22),
     (Defect::CountsUnacknowledged, "counting", 1),
     (Defect::PassesOnToPeers, "redundant-tree", 1),
@@ -50,10 +50,13 @@ const FOUND: [(Defect, &str, u64); 30] = [
     (Defect::BalancerKeepsDead, "redundant-tree", 1),
 ];
 
-fn planted_defects_scenario() -> Arc<System> {
-    let path = crate::testing::in_repository("tests/fixtures/short-queues");
+/// The scenarios in `tests/fixtures`.
+const FIXTURES: [&str; 2] = ["short-queues", "foreign-message"];
+
+fn fixture(name: &str) -> Arc<System> {
+    let path = crate::testing::in_repository(&format!("tests/fixtures/{name}"));
     let opened = Folder::read(&path).expect("a folder").open("lab").expect("a valid scenario");
-    Arc::new(System::build("short-queues", opened).expect("a valid system"))
+    Arc::new(System::build(name, opened).expect("a valid system"))
 }
 
 fn fails(system: &Arc<System>, seed: u64) -> bool {
@@ -64,7 +67,7 @@ fn fails(system: &Arc<System>, seed: u64) -> bool {
 #[cfg_attr(not(debug_assertions), ignore = "an optimized build has no defects")]
 fn each_defect_is_found_within_its_seeds() {
     let systems = builtin::NAMES.iter().map(|name| (*name, builtin_system(name)));
-    let systems: Vec<_> = systems.chain([("short-queues", planted_defects_scenario())]).collect();
+    let systems: Vec<_> = systems.chain(FIXTURES.map(|name| (name, fixture(name)))).collect();
     for (defect, scenario, within) in FOUND {
         let _planted = plant(defect);
         let (_, system) =
@@ -78,6 +81,8 @@ fn each_defect_is_found_within_its_seeds() {
 
 #[test]
 fn without_a_defect_no_schedule_fails() {
-    let system = planted_defects_scenario();
-    assert_eq!(sample::of(0..30).find(|seed| fails(&system, *seed)), None);
+    for name in FIXTURES {
+        let system = fixture(name);
+        assert_eq!(sample::of(0..30).find(|seed| fails(&system, *seed)), None, "{name}");
+    }
 }

@@ -92,6 +92,8 @@ pub struct Caption {
     pub(super) detail: Option<Detail>,
     /// Whether a program receives a message that it has received before.
     pub(super) is_duplicate: bool,
+    /// Whether a program gets a message that its broker has retained or queued.
+    pub is_restore: bool,
 }
 
 impl Caption {
@@ -106,6 +108,7 @@ impl Caption {
             stop: None,
             detail: None,
             is_duplicate: false,
+            is_restore: false,
         }
     }
 

@@ -29,6 +29,7 @@ mod twins;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::client::Client;
@@ -509,6 +510,14 @@ impl Clients {
         let returning = same_session
             .or_else(|| self.all.iter().rfind(|(_, old)| old.client.continues_as(&new)));
         let key = returning.map_or(connection.number, |(key, _)| *key);
+        // Clients without an id look alike, so none of several is known to have had any subscription.
+        let alike =
+            self.all.values_mut().filter(|old| new.is_anonymous() && old.client.continues_as(&new));
+        if let all @ [_, _, ..] = &mut alike.collect::<Vec<_>>()[..] {
+            for old in all {
+                old.client.subscriptions = Arc::default();
+            }
+        }
         if !self.all.contains_key(&key) && !self.make_room(causes) {
             return;
         }

@@ -595,6 +595,24 @@ fn the_account_counts_what_a_client_misses_because_it_forgets_to_subscribe() {
     assert_eq!(misses(&mut trace), [(Miss::CleanSession, 1), (Miss::NotSubscribedAgain, 3)]);
 }
 
+#[test]
+fn clients_without_an_id_are_not_blamed_for_the_subscriptions_of_each_other() {
+    for order in [["a", "b"], ["b", "a"]] {
+        let mut trace = TestTrace::outside();
+        let publisher = trace.persistent_client("pub");
+        for old in ["a", "b"].map(|topic| trace.clean_subscriber("", topic)) {
+            trace.cut(old);
+        }
+        let new = order.map(|topic| (trace.clean_subscriber("", topic), topic));
+        trace.wait(3);
+        for (subscriber, topic) in new {
+            trace.publish_qos1(publisher, topic, "1", NOT_RETAINED);
+            trace.deliver_qos1(subscriber, topic, "1", NOT_RETAINED);
+        }
+        trace.assert_mistake(None);
+    }
+}
+
 pub(super) fn misses(trace: &mut TestTrace) -> Vec<(Miss, u64)> {
     trace.ledger.advance_time(trace.now);
     let account = trace.ledger.account();

@@ -122,6 +122,8 @@ pub struct Hop {
     pub entries: Vec<Arc<Entry>>,
     /// The line of a config file that would forward it to somebody who wants it.
     pub missing_rule: Option<String>,
+    /// The bridge's rule for the same topics, if only its direction is wrong.
+    pub reversed_rule: Option<String>,
     /// The further lines that this rule needs.
     pub rule_needs: Option<Cure>,
     pub in_mosquitto: Option<InMosquitto>,
@@ -341,6 +343,7 @@ impl Hop {
             is_inferred: false,
             entries: Vec::new(),
             missing_rule: None,
+            reversed_rule: None,
             rule_needs: None,
             in_mosquitto: None,
         }

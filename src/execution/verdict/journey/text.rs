@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use twinboard_configuration::system::{Broker, NodeName, System};
 use twinboard_messaging::broker::event::DropReason;
-use twinboard_messaging::mqtt::{ClientId, Filter, QoS};
+use twinboard_messaging::mqtt::{ClientId, Direction, Filter, QoS};
 use twinboard_messaging::text::{capitalized, joined, listed};
 
 use super::{Hop, HopState, InMosquitto, Journey, Loss, Origin, Receiver, Refusal, Visit};
@@ -131,9 +131,10 @@ fn words_of_state(
                 _ => "A persistent session keeps it until it is acknowledged.",
             },
         ),
-        HopState::NoRule { local, .. } => {
-            Words::new(format!("not forwarded by {to}"), missing_rule(hop, local, system))
-        }
+        HopState::NoRule { direction, local } => Words::new(
+            format!("not forwarded by {to}"),
+            missing_rule(hop, *direction, local, system),
+        ),
         HopState::NoSubscriber => match visit.and_then(|visit| journey.renamed_from(visit)) {
             Some(before) => Words::new(
                 format!("renamed, and not delivered by {broker}"),
@@ -170,10 +171,14 @@ fn words_of_state(
 }
 
 /// Says that no rule matches, and which one the config file of the broker `local` needs.
-fn missing_rule(hop: &Hop, local: &Endpoint, system: &System) -> String {
+fn missing_rule(hop: &Hop, direction: Direction, local: &Endpoint, system: &System) -> String {
     let mut why = "No rule matches it in this direction.".to_owned();
     if let Some(rule) = &hop.missing_rule {
-        why += &format!(" Add a rule such as \"{rule}\" to {}.", conf_file(system, local));
+        let file = conf_file(system, local);
+        why += &match &hop.reversed_rule {
+            Some(old) => format!(" In {file}, turn \"{old}\" to \"{direction}\"."),
+            None => format!(" Add a rule such as \"{rule}\" to {file}."),
+        };
         if let Some(cure) = hop.rule_needs {
             why += &format!(" For QoS 2, mosquitto needs \"{cure}\" {}.", cure.place);
         }

@@ -63,6 +63,8 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
             && !reached.iter().any(|(broker, topic)| has_publisher(snapshot, broker, topic))
         {
             hop.missing_rule = Some(rule_line(&new.rule));
+            let mut rules = crossing.bridge.rules.iter();
+            hop.reversed_rule = rules.find(|old| old.has_same_topics(&new.rule)).map(rule_line);
             if new.rule.qos() == QoS::ExactlyOnce && to_lift.is_some_and(|all| !all.is_empty()) {
                 hop.rule_needs = Some(NO_LIMIT);
             }

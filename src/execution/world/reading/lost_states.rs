@@ -19,7 +19,7 @@ use twinboard_messaging::program::{Origin, SensorName, SensorState};
 
 use super::advice::is_bridge_of_mosquitto;
 use crate::trace::{Endpoint, Event};
-use crate::verdict::journey::{self, Journey};
+use crate::verdict::journey::{self, JourneyKey};
 use crate::world::Snapshot;
 use crate::world::history::{Change, ChangeKind};
 use crate::world::reading::consistency::is_at_rest;
@@ -151,25 +151,38 @@ impl Sensor<'_> {
         lane.iter().rev().filter(|change| matches!(change.what, ChangeKind::Value(Some(_), _)))
     }
 
-    /// The loss of the last change, while the program has not restored any state.
+    /// The loss of a change that was never sent, while the program has not restored any state.
     fn unsent_click(&self) -> Option<LostState> {
-        let mut changes = self.changes();
-        let last = changes.next()?;
-        let is_repeated = changes.next().is_some_and(|earlier| words(earlier) == words(last));
         // A packet that a cable holds is not in the trace yet.
-        let is_held = self.snapshot.follower().is_holding(self.program.name.as_str());
-        if is_repeated || is_held || self.fate_of(last) != Some(LossReason::NeverSent) {
+        if self.snapshot.follower().is_holding(self.program.name.as_str()) {
             return None;
         }
-        Some(self.lost(words(last), Some(last.at), None, LossReason::NeverSent))
+        let last_sent = self.changes().find(|change| !self.was_never_sent(change)).map(words);
+        let lost = self.unsent_change(Duration::MAX, last_sent.as_deref())?;
+        Some(self.lost(words(lost), Some(lost.at), None, LossReason::NeverSent))
+    }
+
+    /// Among the last changes `before` a time that were never sent, the newest one to another state than `kept`.
+    fn unsent_change(&self, before: Duration, kept: Option<&str>) -> Option<&Change> {
+        let earlier = self.changes().skip_while(|change| change.at >= before);
+        let mut unsent = earlier.take_while(|change| self.was_never_sent(change));
+        unsent.find(|change| Some(words(change).as_str()) != kept)
+    }
+
+    /// A missing message proves something only while the trace reaches back to the change.
+    fn was_never_sent(&self, change: &Change) -> bool {
+        self.snapshot.entries.get(change.number).is_some() && self.message_with(change).is_none()
     }
 
     /// The loss, if the state that the program has taken at `restored_at` is not the one that it
-    /// had before.
+    /// had before, or if a click and its undoing have both reached nobody.
     fn loss_at_restore(&self, restored_at: Duration) -> Option<LostState> {
         let is = self.state.words().to_owned();
         let (was, since, reason) = match self.changes().find(|change| change.at < restored_at) {
-            Some(change) if words(change) == is => return None,
+            Some(change) if words(change) == is => {
+                let undone = self.unsent_change(restored_at, Some(&is))?;
+                (words(undone), Some(undone.at), Some(LossReason::NeverSent))
+            }
             Some(change) => {
                 let reason = self
                     .fate_of(change)
@@ -229,18 +242,12 @@ impl Sensor<'_> {
 
     /// Why no broker has accepted a change; none if the trace does not show a reason.
     fn fate_of(&self, change: &Change) -> Option<LossReason> {
-        let journey = self.message_with(change);
-        let visit = journey.as_ref().and_then(|journey| journey.visits.first());
-        // A missing message proves something only while the trace reaches back to the change.
-        let is_in_trace = self.snapshot.entries.get(change.number).is_some();
-        match visit {
-            None if journey.is_none() && is_in_trace => Some(LossReason::NeverSent),
-            None if journey.as_ref().is_some_and(|journey| journey.is_complete) => {
-                Some(LossReason::NotAcknowledged)
-            }
-            Some(visit) if !visit.is_accepted => Some(LossReason::NotAcknowledged),
-            _ => None,
+        if self.was_never_sent(change) {
+            return Some(LossReason::NeverSent);
         }
+        let journey = self.snapshot.follower().journey(self.message_with(change)?)?;
+        let is_refused = journey.visits.first().map_or(journey.is_complete, |it| !it.is_accepted);
+        is_refused.then_some(LossReason::NotAcknowledged)
     }
 
     /// The reason, if the program has restored from a message that is older than the change, and
@@ -279,7 +286,7 @@ impl Sensor<'_> {
     }
 
     /// The first message that the same process has published after a change.
-    fn message_with(&self, change: &Change) -> Option<Journey> {
+    fn message_with(&self, change: &Change) -> Option<JourneyKey> {
         let name = &self.program.name;
         let ends = [self.end_after(name.as_str(), change.at), self.power_off_after(change.at)];
         let ended_at = ends.into_iter().flatten().min().unwrap_or(Duration::MAX);
@@ -297,7 +304,7 @@ impl Sensor<'_> {
                 && message.is_message()
                 && message.at + REORDERED_TIME >= change.at
         })?;
-        self.snapshot.follower().journey(first.key)
+        Some(first.key)
     }
 
     /// When a program or a broker was first ended after this time. A broker has the name of its
@@ -418,6 +425,22 @@ mod tests {
         lab.act("board1", Action::Start).wait(Duration::from_secs(10));
         assert_eq!(losses(&mut lab), ["card1_monitor 3: KO to OK, NeverSent"]);
         assert_eq!(losses(lab.click("card1_monitor", 3)), [""; 0]);
+    }
+
+    #[test]
+    fn a_ko_that_was_undone_before_it_could_be_sent_is_lost_with_its_program() {
+        for clicks in [2, 3, 4] {
+            let mut lab = SimLab::builtin("dual-board");
+            lab.act("board1", Action::Kill);
+            for _ in 0..clicks {
+                lab.click("card1_monitor", 3);
+            }
+            lab.act("card1_monitor", Action::Stop);
+            assert_eq!(losses(&mut lab), ["card1_monitor 3: KO to nothing, NeverSent"], "{clicks}");
+            lab.act("board1", Action::Start).act("card1_monitor", Action::Start);
+            assert_eq!(losses(&mut lab), ["card1_monitor 3: KO to OK, NeverSent"], "{clicks}");
+            assert_eq!(losses(lab.act("card1_monitor", Action::Restart)), [""; 0]);
+        }
     }
 
     #[test]

@@ -34,6 +34,7 @@ use crate::program::state::{
 };
 use crate::program::{ConnectionState, Event, Input, Output, Program, ProgramState};
 use crate::random::next_simple;
+use crate::text::has_more_digits;
 
 /// Shows which numbers arrived.
 pub static TALLY: Kind = Kind {
@@ -320,8 +321,7 @@ impl Tally {
         let odd = self.count.last_anomaly.as_ref()?;
         let old = before.anomaly_count(odd.fault);
         let so_far = self.count.anomaly_count(odd.fault);
-        let has_more_digits = old.checked_ilog10() != so_far.checked_ilog10();
-        has_more_digits.then(|| Event::Odd { odd: odd.clone(), so_far })
+        has_more_digits(so_far, old).then(|| Event::Odd { odd: odd.clone(), so_far })
     }
 
     /// Records a number of a run.

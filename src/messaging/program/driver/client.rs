@@ -14,7 +14,8 @@
 //! - After an error, its buffered events stay and would mix with those of the next connection. So
 //!   they are handled before the disconnection.
 //! - Its channel keeps requests over a reconnect, and on session present = 0 it drops everything.
-//!   The programs publish their state on every connection, so only packets with an id are resent.
+//!   So only packets with an id are resent from here. On every connection, the programs repeat their
+//!   unacknowledged clicks and publish their state; `outbox` leaves out what is still in flight.
 //! - Its resends have DUP 0. DUP is set here [MQTT-3.3.1-1].
 //! - It assigns ids that may still be in use, and then stalls in a "collision" that survives a
 //!   reconnect. So it gets a publication only when the next id is free; the rest waits in `outbox`.

@@ -1,10 +1,11 @@
-//! Lets a program keep the states of its sensors when the user edits it. The edited program is a
+//! Lets a program keep the states of its sensors, and its unsent clicks, when the user edits it. The edited program is a
 //! new process, but an edit is not a failure, and must not look like one.
 
 use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::clicks::{Click, Clicks};
 use super::{Sensor, SensorTopic, payload};
 use crate::mqtt::Topic;
 use crate::program::{Event, ProgramState, SensorName, SensorState, Setup};
@@ -13,6 +14,7 @@ use crate::program::{Event, ProgramState, SensorName, SensorState, Setup};
 #[derive(Debug, Clone)]
 pub struct Handover {
     pub(super) states: Vec<KeptState>,
+    pub(super) clicks: Clicks,
     /// Whether the old process was connected, so that no retained message is newer than its states.
     pub is_current: bool,
     pub old_publishers: OldPublishers,
@@ -101,7 +103,14 @@ impl Handover {
                 is_new: sensor.name != shown.name,
             })
         });
-        Self { states: states.collect(), is_current, old_publishers: OldPublishers::default() }
+        let states: Vec<_> = states.collect();
+        let clicks = last.clicks.for_new_process(|click| {
+            let place = old.new_place(click.place, new)?;
+            let is_kept = states.iter().any(|state| state.place == place);
+            let fits = [&click.before, &click.value].iter().all(|it| new.sensors[place].has(it));
+            (is_kept && fits).then(|| Click { place, ..click.clone() })
+        });
+        Self { states, clicks, is_current, old_publishers: OldPublishers::default() }
     }
 
     /// Adds the own sensors that an edit had removed. The program has shown `earlier` when it last had

@@ -477,7 +477,7 @@ mod tests {
         assert_eq!(published.count(), 100);
         monitor.handle(Input::Toggle(2.into()));
         let later = drain(&mut monitor, vec![Token(2)]);
-        assert_eq!((later.len(), monitor.program.state().dropped_clicks), (1000, 3901));
+        assert_eq!((later.len(), monitor.program.state().clicks.dropped), (1000, 3901));
         assert_eq!(
             later[999].payload,
             r#"{"sensor_1": true, "sensor_2": false, "sensor_3": true}"#

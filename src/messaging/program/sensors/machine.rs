@@ -9,7 +9,7 @@
 //!         sensors of the topic are known             each message on an `always` topic
 //! ```
 //! A publication must not replace a value that a broker kept with a null or a default. So before the fence of the
-//! current connection is back, a topic is published only if all its sensors are known. Until then, [`Clicks`] wait and are
+//! current connection is back, a topic is published only if all its sensors are known. Until then, clicks wait and are
 //! shown as not acknowledged.
 //!
 //! - A known own sensor is never changed by a message. An unknown one takes what the first topic says that knows it, or
@@ -31,7 +31,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::clicks::Clicks;
+use super::clicks::Click;
 use super::handover::{Handover, KeptState, OldPublishers};
 use super::heartbeat::{Heartbeats, UnreadSensors};
 use super::payload::{self, Unread};
@@ -72,8 +72,6 @@ pub struct Sensors {
     bridge_topic: Option<Topic>,
     /// Whether the bridge is connected; `None` until the broker has reported that.
     bridge: Option<bool>,
-    /// The clicks that the broker has not acknowledged yet.
-    clicks: Clicks,
     /// Only a real machine fills it.
     send_window: SendWindow,
     is_on_real_machine: bool,
@@ -150,7 +148,6 @@ impl Sensors {
             backlog: Backlog::Over,
             queued: QueuedValues::default(),
             bridge: None,
-            clicks: Clicks::default(),
             send_window: SendWindow::default(),
             is_on_real_machine: false,
             published: 0,
@@ -263,6 +260,7 @@ impl Sensors {
 
     /// Lets the sensors of other boards show what the queue has brought at a start. Only a board
     /// that has retained its own copy of such a sensor knows which of the queued values are changes.
+    /// If there is none, that copy counts as the source.
     fn show_queued_changes(&mut self, queued: &QueuedValues) {
         for index in 0..self.state.remote_sensors.len() {
             let place = self.state.remote_sensors[index].place;
@@ -280,8 +278,12 @@ impl Sensors {
                 );
                 shown.words().to_owned()
             });
+            let copy = before.clone();
             drop(copies);
-            if let Some(message) = &mut self.state.remote_sensors[index].message {
+            let Some(message) = &mut self.state.remote_sensors[index].message else { continue };
+            if changes.is_empty() && message.kept == Some(Kept::Session) && copy.is_retained {
+                *message = StateMessage { kept: Some(Kept::Retained), ..copy };
+            } else {
                 message.queued = changes;
             }
         }
@@ -495,8 +497,9 @@ impl Sensors {
             None => Some(next_value(sensor, self.values[place].as_ref(), &mut self.random)),
         };
         let Some(value) = value else { return };
+        let before = self.values[place].as_ref().unwrap_or(&value).clone();
+        self.state.clicks.add(now, Click { place, value: value.clone(), before });
         self.set(place, value, Origin::Clicked, now);
-        self.add_click(place);
         self.state.updated = Some(now);
         let all_known = self.state.own_sensors.iter().all(|sensor| sensor.state.is_some());
         self.state.restored |= all_known && self.fence.is_back;
@@ -567,7 +570,7 @@ impl Sensors {
             }
         }
         for sensor in &mut self.state.own_sensors {
-            sensor.unsent = self.clicks.waits(sensor.place);
+            sensor.unsent = self.state.clicks.iter().any(|click| click.place == sensor.place);
         }
         for (place, sensor) in self.settings.sensors.iter().enumerate() {
             if let Some(every) = sensor.every
@@ -625,7 +628,7 @@ impl Program for Sensors {
         let is_asked_to_publish = matches!(input, Input::PublishNumbers(_));
         match input {
             Input::Connected { session_present } => {
-                repetitions = self.clicks.repetitions();
+                repetitions = self.state.clicks.repetitions();
                 output = Some(self.connected(now, session_present));
                 if let Some(message) = self.remote.online.clone() {
                     self.published += 1;
@@ -653,7 +656,7 @@ impl Program for Sensors {
             Input::Acknowledged(token) if Fence::is_token(token) => {}
             Input::Acknowledged(token) => {
                 self.send_window.acknowledge(token);
-                self.clicks.acknowledge(token);
+                self.state.clicks.acknowledge(token);
             }
             Input::Toggle(name) => self.change(now, &name, None),
             Input::Set(name, value) => self.change(now, &name, Some(&value)),
@@ -684,6 +687,7 @@ impl Program for Sensors {
     fn take_over(&mut self, handover: Handover) {
         self.has_current_states = handover.is_current;
         self.old_publishers = handover.old_publishers;
+        self.state.clicks = handover.clicks;
         for KeptState { place, value, shown: old, .. } in handover.states {
             let Some((origin, at)) = old.origin else { continue };
             self.set(place, value, origin, at);
@@ -691,9 +695,6 @@ impl Program for Sensors {
             for (topic, state) in self.settings.topics.iter().zip(&mut self.topics) {
                 let has_brought_it = old.message.as_ref().is_some_and(|it| it.topic == topic.topic);
                 state.was_heard |= has_brought_it && old.of.is_some();
-            }
-            if old.unsent {
-                self.add_click(place);
             }
             if let Some(shown) = self.shown(place) {
                 shown.message = old.message;

@@ -26,7 +26,7 @@ mod send_window;
 mod tile;
 pub(super) mod values;
 
-pub use clicks::MAX_CLICKS;
+pub use clicks::{Clicks, MAX_CLICKS};
 pub use machine::Sensors;
 pub use payload::MAX_BYTES;
 pub use read::describe_shown;

@@ -67,10 +67,9 @@ impl Keeper {
             self.root.last_work(&self.first).filter(|work| is_plain || began_here(work));
     }
 
-    /// Notes a choice, and returns the engines with which it is opened. The last work gets its own
-    /// again, and other unsaved work keeps the one that all boards have now.
-    pub(in crate::cli) fn choose(&self, next: &Choice) -> Vec<EngineOverride> {
-        self.root.note_choice(next);
+    /// The engines with which a choice is opened. The last work gets its own again, and other unsaved
+    /// work keeps the one that all boards have now.
+    pub(in crate::cli) fn engines_for(&self, next: &Choice) -> Vec<EngineOverride> {
         if let Some(engine) = next.engine.clone() {
             return vec![EngineOverride { board: None, engine }];
         }

@@ -22,7 +22,7 @@ use crate::cli::help;
 use crate::cli::process::output::errln;
 
 /// When the queue is full, the thread that reads standard input waits. It holds more lines than a pipe
-/// does, so that a reader who has fallen behind can take them all at once.
+/// does, so that a reader sees how far it has fallen behind.
 const MAX_QUEUED_LINES: usize = 10_000;
 
 static HELP: LazyLock<String> = LazyLock::new(|| {

@@ -23,7 +23,7 @@ use twinboard_messaging::program::sensors::heartbeat::UnreadSensors;
 use twinboard_messaging::program::sensors::lines::{self, SensorLines};
 use twinboard_messaging::program::sensors::{MAX_CLICKS, Sensor};
 use twinboard_messaging::program::{self, SensorName, Setup};
-use twinboard_messaging::text::joined;
+use twinboard_messaging::text::{has_more_digits, joined};
 
 use super::readings::Readings;
 use super::state_printer::StatePrinter;
@@ -65,7 +65,7 @@ pub(super) struct SensorPipe {
     prints_status: bool,
     line_number: u64,
     /// How many input lines were merged into later ones.
-    merged: usize,
+    merged: u64,
     printer: StatePrinter,
     printed_at: Option<Instant>,
 }
@@ -232,13 +232,12 @@ impl SensorPipe {
         self.printed_at = Some(Instant::now());
     }
 
-    /// The next input line, and as many further ones that only [`MAX_CLICKS`] go on waiting.
+    /// The lines to merge: this one, and the oldest waiting ones if more than [`MAX_CLICKS`] wait.
     fn with_backlog(&mut self, line: String, input: &Receiver<String>) -> Vec<String> {
         let surplus = input.len().saturating_sub(MAX_CLICKS);
         let before = self.merged;
-        self.merged += surplus;
-        // A warning comes each time that the count has another digit.
-        if self.merged.checked_ilog10() > before.checked_ilog10() {
+        self.merged += surplus as u64;
+        if has_more_digits(self.merged, before) {
             errln!(
                 "warning: the input is too fast, so its oldest lines are merged: {} so far.",
                 self.merged
@@ -312,7 +311,7 @@ mod tests {
                 script.send(number.to_string()).expect("a receiver");
             }
             assert_eq!(pipe.with_backlog("0".to_owned(), &input), expected);
-            assert_eq!(pipe.merged, expected.len() - 1);
+            assert_eq!(pipe.merged, expected.len() as u64 - 1);
         }
     }
 

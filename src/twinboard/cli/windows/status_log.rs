@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use twinboard_execution::world::snapshot::{ProgramView, Snapshot};
+use twinboard_messaging::program::event::dropped_clicks_text;
 use twinboard_messaging::program::sensor::Liveness;
-use twinboard_messaging::program::{ConnectionState, Event, ProgramState, SensorName};
+use twinboard_messaging::program::{ConnectionState, ProgramState, SensorName};
 use twinboard_messaging::text::visible;
 
 /// Whether the state of another board's sensor is current.
@@ -24,7 +25,7 @@ pub(super) type TrustBySensor = BTreeMap<SensorName, Trust>;
 pub(super) struct StatusLog {
     /// The address of the program's broker.
     address: String,
-    /// The last line about each of the three.
+    /// The last line about the connection, the states, and the dropped changes.
     logged: [Option<String>; 3],
     /// What the last line says, for the status of a service.
     trust: Arc<Mutex<TrustBySensor>>,
@@ -64,10 +65,10 @@ impl StatusLog {
         }
         let states = states_line(&program.state, &trust);
         *self.trust.lock() = trust;
-        let told = program.state.shown.told.1.as_ref();
-        let dropped = told.filter(|event| matches!(event, Event::ClicksDropped { .. }));
+        let so_far = program.state.clicks.reported_drops;
+        let dropped = (so_far > 0).then(|| dropped_clicks_text(so_far));
         let mut changes = Vec::new();
-        let lines = [connection, states, dropped.map(Event::to_string)];
+        let lines = [connection, states, dropped];
         for (logged, line) in self.logged.iter_mut().zip(lines) {
             if *logged != line {
                 changes.extend(line.clone());
@@ -113,4 +114,25 @@ fn states_line(state: &ProgramState, trust: &TrustBySensor) -> Option<String> {
         }
     }
     if parts.is_empty() { None } else { Some(format!("reports: {}", parts.join("; "))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use twinboard_execution::world::fixtures::{dual_board, program_mut};
+
+    use super::*;
+
+    #[test]
+    fn each_reported_count_of_dropped_changes_is_logged_once() {
+        let mut snapshot = dual_board();
+        let mut log = StatusLog::new("broker".to_owned(), Arc::default());
+        let mut lines = |count| {
+            program_mut(&mut snapshot, "card1_monitor").state.clicks.reported_drops = count;
+            log.changes(&snapshot, snapshot.programs().next().expect("card 1").1)
+        };
+        lines(0);
+        let text = "dropped its 37 oldest changes, because 1,000 newer ones waited for the broker";
+        assert_eq!(lines(37), [text]);
+        assert_eq!(lines(37), [""; 0]);
+    }
 }

@@ -583,7 +583,7 @@ mod tests {
     #[test]
     fn the_last_step_of_the_plan_opens_from_a_lesson_with_its_hint() {
         let mut page = TestPage::open("http://localhost/");
-        for step in [3, 4] {
+        for step in [4, 5] {
             page.click("Lessons");
             page.click(&format!("Step {step} of the plan"));
         }

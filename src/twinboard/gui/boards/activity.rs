@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::mqtt::{QoS, Topic};
-use twinboard_messaging::program::event::dropped_clicks_text;
 use twinboard_messaging::program::sensor::{self, Kept};
 use twinboard_messaging::program::sensors::SensorTopic;
 use twinboard_messaging::program::state::Line;
@@ -71,11 +70,7 @@ fn publication_texts(program: &ProgramView, sensor: &SensorState) -> Vec<String>
     let topic = visible(topic);
     let is_click = matches!(sensor.origin, Some((Origin::Clicked, _)));
     let published = format!("Published {topic}.");
-    let dropped = program.state.dropped_clicks;
-    if sensor.unsent && dropped > 0 {
-        let short = format!("Dropped {}.", counted(dropped, "change"));
-        vec![format!("It has {}.", dropped_clicks_text(dropped)), short]
-    } else if sensor.unsent {
+    if sensor.unsent {
         vec![
             format!("Published {topic}. No acknowledgement yet."),
             "No acknowledgement yet.".into(),

@@ -67,9 +67,13 @@ fn totals(window: &ProgramWindow<'_>) -> [String; 2] {
         |sensor: &&SensorState| sensor.is_source_gone() || window.old_since(sensor).is_some();
     let (old, current): (Vec<_>, Vec<_>) = window.program.state.sensors().partition(is_old);
     let count = |state| current.iter().filter(|sensor| sensor.state == state).count();
+    let old_text = match old.iter().filter(|sensor| sensor.state == Some(false)).count() {
+        0 => "out of date".to_owned(),
+        failed => format!("out of date ({failed} {})", state_text(Some(false))),
+    };
     let counts = [
         (count(Some(false)), state_text(Some(false))),
-        (old.len(), "out of date"),
+        (old.len(), &old_text),
         (count(None), "unknown"),
         (count(Some(true)), state_text(Some(true))),
     ];

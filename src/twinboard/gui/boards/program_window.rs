@@ -12,6 +12,7 @@ use lucide_icons::Icon;
 use twinboard_configuration::system::{Action, Command, HostName, NodeName};
 use twinboard_execution::verdict::Client;
 use twinboard_execution::world::snapshot::{HostView, ProgramView, RunState};
+use twinboard_messaging::program::event::dropped_clicks_text;
 use twinboard_messaging::program::{ConnectionState, IgnoredMessage, SensorState};
 use twinboard_messaging::text::counted;
 
@@ -260,7 +261,7 @@ pub(super) struct Note {
     pub at: Option<Duration>,
 }
 
-/// Why the program is not connected, what it has ignored, and what it waits for.
+/// Why the program is not connected, what it has dropped or ignored, and what it waits for.
 pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<Note> {
     let state = &window.program.state;
     let mut notes = Vec::new();
@@ -275,6 +276,11 @@ pub(super) fn notes(window: &ProgramWindow<'_>) -> Vec<Note> {
         let id = twinboard_messaging::text::visible(cause.session.client.as_str());
         let long = format!("The client id {id} may be in use elsewhere");
         add(&[&long, "Its client id may be in use elsewhere"], Level::Warn, None);
+    }
+    if let Some(at) = state.clicks.dropped_at {
+        let long = format!("It has {}.", dropped_clicks_text(state.clicks.dropped));
+        let short = format!("Dropped {}.", counted(state.clicks.dropped, "change"));
+        add(&[&long, &short], Level::Warn, Some(at));
     }
     if let ConnectionState::Offline { reason, .. } = &state.connection {
         let reason = window.broker_trouble().unwrap_or(reason);

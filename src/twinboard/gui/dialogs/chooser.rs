@@ -47,6 +47,8 @@ pub(crate) struct Choice {
     pub theme: ThemePreference,
     /// The engine of all boards, if the user has chosen one with the system.
     pub engine: Option<Engine>,
+    /// Whether it leads back to the dual board, which then has the engine that it had.
+    pub is_return: bool,
     pub part_of_plan: Option<PlanPart>,
 }
 
@@ -70,6 +72,8 @@ pub(crate) struct Chooser {
     lessons: Option<Lessons>,
     /// What was chosen without a dialog.
     chosen: Option<(String, Mode)>,
+    /// Whether that is the way back to the dual board.
+    is_return: bool,
     /// The draft into which the present edits go.
     draft: Option<PathBuf>,
     /// The unsaved systems that were discarded.
@@ -135,6 +139,12 @@ impl Chooser {
         self.lessons = Some(Lessons::new(running));
     }
 
+    pub(crate) fn return_to_dual_board(&mut self) {
+        let mode = if IN_BROWSER { Mode::Simulated } else { Mode::Real };
+        self.chosen = Some((DUAL_BOARD.to_owned(), mode));
+        self.is_return = true;
+    }
+
     /// Chooses a folder. If it cannot be opened, the dialog says why.
     pub(crate) fn open_folder(&mut self, path: &str, is_simulated: bool) {
         let Some(scenarios) = &self.scenarios else { return };
@@ -170,7 +180,8 @@ impl Chooser {
             .or_else(|| self.show_systems(ui))
             .or_else(|| self.show_lessons(ui).map(without_engine))?;
         let theme = ui.ctx().options(|options| options.theme_preference);
-        Some(Choice { scenario, mode, theme, engine, part_of_plan: self.part_of_plan })
+        let is_return = std::mem::take(&mut self.is_return);
+        Some(Choice { scenario, mode, theme, engine, is_return, part_of_plan: self.part_of_plan })
     }
 
     fn show_systems(&mut self, ui: &Ui) -> Option<(String, Mode, Option<Engine>)> {
@@ -201,8 +212,8 @@ impl Chooser {
             LessonChoice::DualBoard(part) if runs_dual_board => self.part_of_plan = Some(part),
             LessonChoice::DualBoard(part) => {
                 self.part_of_plan = Some(part);
-                let mode = if IN_BROWSER { Mode::Simulated } else { Mode::Real };
-                return Some((DUAL_BOARD.to_owned(), mode));
+                self.return_to_dual_board();
+                return self.chosen.take();
             }
             LessonChoice::Added(name) => (scenarios.open_lesson)(&name),
             LessonChoice::Afresh => {

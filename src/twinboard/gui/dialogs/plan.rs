@@ -20,7 +20,7 @@ pub(super) enum Activity {
 }
 
 /// Each step has its length in minutes.
-const STEPS: [(u32, Activity); 4] = [
+const STEPS: [(u32, Activity); 5] = [
     (
         10,
         Activity::DualBoard {
@@ -29,15 +29,17 @@ const STEPS: [(u32, Activity); 4] = [
             how: "Click a sensor, stop and start the card 2 monitor, and cut and mend the bridge.",
         },
     ),
-    (10, Activity::Lesson("whose-in")),
+    (5, Activity::Lesson("whose-in")),
+    (5, Activity::Lesson("qos")),
     (15, Activity::Lesson("restoring")),
     (
         10,
         Activity::DualBoard {
             part: PlanPart::Switches,
-            what: "the three switches",
+            what: "the switches",
             how: "On board 2, switch off Retain, Persistent session and Disk, one at a time. The \
-                  status bar names the clicks that show the effect.",
+                  status bar names the clicks that show the effect. Then switch off the bridge's \
+                  session in its details, and click a sensor twice during a cut.",
         },
     ),
 ];

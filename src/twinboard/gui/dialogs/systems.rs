@@ -1,5 +1,5 @@
-//! Shows the content of the dialog *Open a system*: the choice of a folder, the last folders, the
-//! drafts, and a card with a small map for each built-in system. `chooser` opens the dialog, and
+//! Shows the content of the dialog *Open a system*: the choice of a folder, a card with a small map
+//! for each built-in system, the last folders, and the drafts. `chooser` opens the dialog, and
 //! passes the choice on.
 
 use std::collections::BTreeSet;
@@ -162,13 +162,13 @@ impl Systems {
                 ui.add(egui::Label::new(egui::RichText::new(about).weak()).extend());
             });
         }
+        if let Some(error) = &self.error {
+            dialog::error(ui, error);
+        }
         dialog::scrolled(ui, 0.0, |ui| {
             ui.add_space(space::XS);
             ui.label(theme::bold("Your files"));
-            let folder = self.show_folder_choice(ui, scenarios).or(self.show_recent(ui, discarded));
-            if let Some(error) = &self.error {
-                dialog::error(ui, error);
-            }
+            let mut folder = self.show_folder_choice(ui, scenarios);
             ui.add_space(space::S);
             ui.label(theme::bold("Built-in systems"));
             if let Some(cards) = job::take_result(&mut self.previews, ui.ctx()) {
@@ -178,6 +178,12 @@ impl Systems {
                 job::show_progress(ui, "Drawing the systems…");
             }
             let built_in = self.show_cards(ui).map(|name| (name.to_owned(), self.mode));
+            // The list waits for the cards, which would push it away under the pointer.
+            if !self.recent.is_empty() && self.previews.is_none() {
+                ui.add_space(space::S);
+                ui.label(theme::bold("Recent and unsaved systems"));
+                folder = folder.or(self.show_recent(ui, discarded));
+            }
             let Some(path) = folder else { return built_in };
             // A browser's draft and the empty system have no folder that could be checked.
             if scenarios.choose_folder.is_some() || path == builtin::EMPTY {

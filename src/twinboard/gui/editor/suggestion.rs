@@ -76,6 +76,11 @@ impl Suggestion {
         Some(Self::DeleteRetained(sender.name.clone(), topics))
     }
 
+    /// Whether it completes the edit. The others are side trips, so their buttons are not blue.
+    pub(crate) fn is_next_step(&self) -> bool {
+        matches!(self, Self::Tile(..))
+    }
+
     /// Its sentence, and the text of its button.
     pub(crate) fn texts(&self) -> (&'static str, String) {
         match self {

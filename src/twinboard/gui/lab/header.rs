@@ -39,6 +39,7 @@ enum Entry {
     Open,
     Export,
     Lessons,
+    DualBoard,
     Enlarge,
     UndoOrRedo(Step),
     Save(SaveAction),
@@ -80,7 +81,7 @@ enum TextPriority {
 impl Entry {
     fn text_priority(self, has_demo: bool) -> TextPriority {
         match self {
-            Self::Lessons => TextPriority::High,
+            Self::Lessons | Self::DualBoard => TextPriority::High,
             Self::Demo | Self::Reset => TextPriority::Medium,
             // A system without a script is usually one that the user is building.
             Self::AddBoard if !has_demo => TextPriority::Medium,
@@ -278,6 +279,14 @@ impl Lab {
         if !is_lesson && self.editor.can_build() {
             add(Entry::AddBoard, Icon::Plus, "Add board", "");
         }
+        if is_lesson && can_open {
+            add(
+                Entry::DualBoard,
+                Icon::ArrowLeft,
+                "Dual board",
+                "Leave the lesson. Its answers stay.",
+            );
+        }
         if can_open {
             add(Entry::Open, Icon::FolderOpen, "Open", "Open another system instead of this one");
         }
@@ -415,6 +424,7 @@ impl Lab {
             }
             Entry::Export => self.export.open(outbox),
             Entry::Lessons => self.chooser.open_lessons(&cx.system.name),
+            Entry::DualBoard => self.chooser.return_to_dual_board(),
             Entry::Enlarge => theme::toggle_enlarged(ui.ctx()),
             Entry::UndoOrRedo(step) => self.step(ui, step, frame),
             Entry::Save(action) => self.editor.save(action),

@@ -1,9 +1,13 @@
 //! Chooses what the notice line tells a user who has just started. It says what was found in the
-//! user's folder, whose brokers run here as copies. Otherwise it gives hints, each until it was
-//! followed: to cause a message, and to cut and mend a bridge, or to switch off a primary. For the
-//! dual board, they are the README's four things, and then its three switches.
+//! user's folder, whose brokers run here as copies. Otherwise it gives hints, each once: to cause a message,
+//! and to cut and mend a bridge, or to switch off a primary. For the dual board, they are the README's
+//! four things, and then its three switches. A hint ends when it is followed, or when the user breaks something else.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 use lucide_icons::Icon;
+use serde::{Deserialize, Serialize};
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{Action as NodeAction, NodeName};
 use twinboard_execution::trace::Event;
@@ -17,6 +21,7 @@ use twinboard_messaging::program::state::PUBLISHED;
 use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
+use crate::gui::map::Map;
 use crate::gui::style::text::capitalized;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::names;
@@ -29,8 +34,10 @@ use crate::gui::{map, parts};
 pub(crate) struct Hints {
     /// Whether the user has followed the hints or closed them, now or at an earlier start.
     pub(super) are_done: bool,
-    /// The hints before it were followed. A restart or a reset would hide that.
-    stage: Stage,
+    /// The hints before it are over, also at the next start.
+    pub(super) stage: Stage,
+    /// The number of the last command in the trace that the hints have seen.
+    seen_command: Option<u64>,
     /// Whether the user has asked for the hints, by a step of the plan for a class.
     pub(super) are_requested: bool,
     /// The text of the hint that is due.
@@ -42,7 +49,7 @@ pub(crate) struct Hints {
 }
 
 /// What a hint is about, in the order of the hints.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Stage {
     #[default]
     Message,
@@ -60,12 +67,11 @@ pub(super) enum Hint {
 }
 
 impl Hints {
-    /// The hint to show now; `None` when all were followed or closed. `has_windows` says whether
-    /// the programs have windows of their own, and `tried` has the switches that were turned off.
+    /// The hint to show now; `None` when all were followed or closed. `tried` has the switches that were turned off.
     pub(super) fn notice(
         &mut self,
         snapshot: &Snapshot,
-        has_windows: bool,
+        map: &Map,
         tried: &[NodeSwitch],
     ) -> Option<Notice> {
         // The note about the single window ends with the user's first command.
@@ -73,7 +79,7 @@ impl Hints {
         if self.has_copies {
             return Some(copies_notice(snapshot));
         }
-        self.next = if self.are_done { None } else { self.next_hint(snapshot, has_windows, tried) };
+        self.next = if self.are_done { None } else { self.next_hint(snapshot, map, tried) };
         self.are_done = self.next.is_none();
         let why = "Separate windows would cover each other on this screen.";
         let notice = match &self.next {
@@ -95,7 +101,7 @@ impl Hints {
     fn next_hint(
         &mut self,
         snapshot: &Snapshot,
-        has_windows: bool,
+        map: &Map,
         tried: &[NodeSwitch],
     ) -> Option<String> {
         if snapshot.hosts.is_empty() {
@@ -108,6 +114,10 @@ impl Hints {
         if cards.is_some() && !tried.is_empty() {
             self.stage = Stage::Switches;
         }
+        if let Some(cards) = &cards {
+            self.skip_if_ignored(snapshot, cards);
+        }
+        let has_windows = map.has_windows;
         let message = message_hint(snapshot, has_windows);
         if self.stage == Stage::Message && !message.was_followed {
             return Some(message.text);
@@ -129,12 +139,35 @@ impl Hints {
                 }
                 Stage::Bridge => (bridge_hint(snapshot, &click), Stage::SlowMotion),
                 Stage::SlowMotion => (slow_motion_hint(snapshot, &click), Stage::Switches),
-                Stage::Switches => return cards.switch_hint(snapshot, tried),
+                Stage::Switches => return cards.switch_hint(snapshot, tried, &map.with_switches),
             };
             if hint.is_some() {
                 return hint;
             }
             self.stage = next;
+        }
+    }
+
+    /// Ends the present hint if the user stops, starts or switches off a part that it does not name.
+    fn skip_if_ignored(&mut self, snapshot: &Snapshot, cards: &Cards<'_>) {
+        let Some(command) = &snapshot.lab.history.last_command else { return };
+        let is_new = self.seen_command.replace(command.number) != Some(command.number);
+        let is_other_step = match &command.event {
+            Event::Node { node, action: NodeAction::Stop | NodeAction::Start } => {
+                self.stage > Stage::Stop || *node != cards.second.name
+            }
+            Event::Node { .. } => true,
+            // The hint about the second card then says how to get its power back.
+            Event::Power { on: false, .. } => self.stage > Stage::Stop,
+            _ => false,
+        };
+        if is_new && is_other_step && !self.are_requested {
+            self.stage = match self.stage {
+                Stage::Message => Stage::Stop,
+                Stage::Stop => Stage::Bridge,
+                Stage::Bridge => Stage::SlowMotion,
+                Stage::SlowMotion | Stage::Switches => Stage::Switches,
+            };
         }
     }
 
@@ -210,16 +243,21 @@ impl<'a> Cards<'a> {
         else {
             return Some(format!("Click \"Stop\" {place}, {click}, and then click \"Start\"."));
         };
-        let mut origins = self.first.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
-        Some(if origins.any(|(origin, at)| origin == Origin::Clicked && at > stopped_at) {
+        Some(if was_clicked(self.first, stopped_at) {
             format!("Now click \"Start\" {place}.")
         } else {
             format!("{}, and then click \"Start\" {place}.", capitalized(click))
         })
     }
 
-    /// The hint to turn off the next of the three switches that the user has not tried.
-    fn switch_hint(&self, snapshot: &Snapshot, tried: &[NodeSwitch]) -> Option<String> {
+    /// The hint to turn off the next of the three switches that the user has not tried. `on_map` are
+    /// the nodes whose switches the map has.
+    fn switch_hint(
+        &self,
+        snapshot: &Snapshot,
+        tried: &[NodeSwitch],
+        on_map: &BTreeSet<NodeName>,
+    ) -> Option<String> {
         if self.is_replaced(snapshot) {
             return None;
         }
@@ -242,11 +280,19 @@ impl<'a> Cards<'a> {
             return Some(format!("Switch \"{}\" on again on {name}.", node_switch::label(*off)));
         }
         let name = names::part(&snapshot.system, node.as_str());
-        Some(format!(
-            "To see what \"{}\" saves, switch it off on {name}, here on the map.",
-            node_switch::label(on)
-        ))
+        let label = node_switch::label(on);
+        Some(if on_map.contains(node) {
+            format!("To see what \"{label}\" saves, switch it off on {name}, on the map.")
+        } else {
+            format!("To see what \"{label}\" saves, click {name} on the map, and switch it off.")
+        })
     }
+}
+
+/// Whether a sensor of the program has been clicked after this time.
+fn was_clicked(program: &ProgramView, after: Duration) -> bool {
+    let mut origins = program.state.own_sensors.iter().filter_map(|sensor| sensor.origin);
+    origins.any(|(origin, at)| origin == Origin::Clicked && at > after)
 }
 
 /// The hint to break a handshake, until slow motion was switched on. `click` says how to cause a message.
@@ -313,7 +359,7 @@ fn message_hint(snapshot: &Snapshot, has_windows: bool) -> MessageHint {
                     name(program)
                 )
             } else {
-                format!("Click a sensor of {}, here on the map.", name(program))
+                format!("Click a sensor of {} on the map.", name(program))
             },
             again: "click a sensor again",
             was_followed: sensors()
@@ -357,8 +403,15 @@ fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
     if !has_bridges(snapshot) || is_mended {
         return None;
     }
+    let commands =
+        snapshot.cables.iter().flat_map(|it| snapshot.lab.history.part(it.name.as_str()));
+    let cut_at = commands.filter(|change| change.command().is_some()).map(|it| it.at).max();
+    let has_clicked =
+        cut_at.is_some_and(|at| snapshot.programs().any(|(_, it)| was_clicked(it, at)));
     // Only the open card of a bridge has these buttons on the map.
     Some(match (map::has_open_cards(snapshot), is_cut) {
+        (true, true) if has_clicked => "Now click \"Mend\".".to_owned(),
+        (false, true) if has_clicked => "Now mend the link in its details.".to_owned(),
         (true, false) => format!("Click \"Cut\" at a bridge, and {again}."),
         (true, true) => format!("{}, and then click \"Mend\".", capitalized(again)),
         (false, false) if parts::has_cluster(&snapshot.system) => {

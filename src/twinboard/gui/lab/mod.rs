@@ -152,6 +152,8 @@ struct Saved {
     grid: Option<Grid>,
     /// Whether the hints are not needed any more.
     knows_hints: bool,
+    /// The hint that is due.
+    hint: Stage,
     answers: BTreeMap<String, Answers>,
     /// The lines of the console that have a button.
     console_buttons: Vec<String>,
@@ -164,9 +166,10 @@ impl Lab {
     /// A Lab with what an earlier one has saved.
     pub(crate) fn load(storage: Option<&dyn Storage>) -> Self {
         let saved = storage.and_then(|storage| eframe::get_value::<Saved>(storage, KEY));
-        let Saved { grid, knows_hints, answers, console_buttons } = saved.unwrap_or_default();
+        let Saved { grid, knows_hints, hint, answers, console_buttons } = saved.unwrap_or_default();
         let mut lab = Self { answers, ..Self::default() };
         lab.hints.are_done = knows_hints;
+        lab.hints.stage = hint;
         lab.map.layout.rearrange(grid);
         lab.console.kept = console_buttons;
         lab
@@ -175,7 +178,10 @@ impl Lab {
     pub(crate) fn save(&self, storage: &mut dyn Storage) {
         let saved = Saved {
             grid: self.map.layout.custom_grid().cloned(),
-            knows_hints: self.hints.are_done,
+            // The switches come last, and their hints do not begin again after the first was tried.
+            knows_hints: self.hints.are_done
+                || self.hints.stage == Stage::Switches && !self.experiments.tried.is_empty(),
+            hint: self.hints.stage,
             answers: self.answers.clone(),
             console_buttons: self.console.lines_to_save(),
         };
@@ -222,7 +228,7 @@ impl Lab {
         // These are the places where a display shows another state than its sensor has.
         let wrong = truth::wrong_tiles(ui, cx);
         if !self.is_teaching() {
-            self.follow_experiment(cx);
+            self.follow_experiment(frame);
             self.map.account = Some(self.line.dismissed_account.rest(cx));
             self.follow_slow_motion(ui.ctx(), frame);
             self.follow_fates(ui, frame, &wrong);

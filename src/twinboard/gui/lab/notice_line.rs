@@ -102,10 +102,11 @@ impl Confirmation {
         let mut notice =
             Notice::new(level, text.trim_end()).titled(title.clone().unwrap_or_default());
         if let Some(suggestion) = suggestion {
-            let (sentence, button) = suggestion.texts();
+            let (sentence, words) = suggestion.texts();
+            let button =
+                if suggestion.is_next_step() { Button::primary(words) } else { Button::new(words) };
             notice.text = format!("{} {sentence}", notice.text);
-            notice =
-                notice.with(Button::primary(button), Action::Accept(Box::new(suggestion.clone())));
+            notice = notice.with(button, Action::Accept(Box::new(suggestion.clone())));
         }
         notice.closable("Close the confirmation", Action::CloseConfirmation)
     }
@@ -342,7 +343,7 @@ impl Lab {
         // below what the user does.
         let new_ports =
             if snapshot.commands_done == 0 { self.line.first_error(&ports) } else { None };
-        let hint = self.hints.notice(snapshot, self.map.has_windows, &self.experiments.tried);
+        let hint = self.hints.notice(snapshot, &self.map, &self.experiments.tried);
         let is_result = restored.as_ref().is_some_and(|it| it.level == Some(Level::Warn));
         // The sentence about a start stays until the next click, so it has to name that click.
         if let (Some(restored), Some(next)) = (&mut restored, &self.hints.next)

@@ -415,12 +415,15 @@ impl LessonPage {
             if page > 0 {
                 ui.weak(format!("Part {page} of {count}"));
             }
-        } else if let Some(unsolved) = self.answers.first_unsolved_page(&self.loaded.lesson) {
-            if Button::primary("Try again").clicked(ui) {
+        } else {
+            if Button::primary("Finish").clicked(ui) {
+                self.requests.push(PageRequest::Finished);
+            }
+            if let Some(unsolved) = self.answers.first_unsolved_page(&self.loaded.lesson)
+                && Button::new("Try again").clicked(ui)
+            {
                 next = Some(unsolved);
             }
-        } else if Button::primary("Finish").clicked(ui) {
-            self.requests.push(PageRequest::Finished);
         }
         if let Some(next) = next {
             self.answers.page = next;
@@ -439,12 +442,6 @@ impl LessonPage {
     fn show_answers(&mut self, ui: &mut Ui) {
         let lesson = &self.loaded.lesson;
         ui.heading("Your answers");
-        if self.answers.first_unsolved_page(lesson).is_some() {
-            ui.colored_label(
-                theme::palette(ui).warn,
-                "The lesson is finished when all of them are right.",
-            );
-        }
         let list = self.answers.list(lesson);
         show_text(ui, &list);
         ui.horizontal(|ui| {

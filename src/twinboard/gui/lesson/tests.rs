@@ -108,10 +108,10 @@ fn wrong_answers_survive_a_reload_and_are_asked_again_at_the_end() {
     );
     assert_eq!(again.snapshot().now, learner.snapshot().now);
     again.click_all(&["Next"]);
-    assert!(again.shows_part("Yes; not right yet") && !again.shows_part("Finish"));
+    assert!(again.shows_part("Yes; not right yet") && again.shows_part("Finish"));
     again.click_all(&["Try again", "No", "Next"]);
     assert!(
-        again.shows_part("Yes, then No; right, after the answer") && again.shows_part("Finish")
+        again.shows_part("Yes, then No; right, after the answer") && !again.shows_part("Try again")
     );
 }
 
@@ -515,7 +515,7 @@ fn the_last_page_shows_the_system_that_has_reached_the_goal() {
 
 #[test]
 fn a_finished_lesson_offers_the_next_one_and_the_next_step_of_the_plan() {
-    for (button, opened) in [("Start lesson 12", "qos"), ("Continue the plan*", "restoring")] {
+    for (button, opened) in [("Start lesson 12", "qos"), ("Continue the plan*", "qos")] {
         let mut learner = at_the_end_of_whose_in("sensors/# both");
         let next = learner.offer(scenarios());
         learner.click("Finish");
@@ -534,6 +534,7 @@ fn each_part_about_restoring_shows_only_its_own_setting() {
             let painted = learner.painted();
             let shown: Vec<_> = settings.into_iter().filter(|it| painted.contains(it)).collect();
             assert_eq!(shown, [setting], "{size}: {painted:?}");
+            assert!(learner.shows_part("Board 2's broker retains on sensors/all"), "{size}");
         }
     }
 }

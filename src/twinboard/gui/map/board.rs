@@ -132,7 +132,7 @@ impl BoardCard {
         look: Look,
         obstacles: impl Iterator<Item = Rect>,
     ) {
-        if self.guests.is_empty() || look.detail == Detail::Tile {
+        if self.guests.is_empty() || look.detail == Detail::Tile || look.is_upright {
             return;
         }
         let below = obstacles.filter(|other| {

@@ -24,7 +24,7 @@ use super::grid::Link;
 use super::label::Label;
 use super::link::{self, Condition};
 use super::look::{Detail, Look};
-use super::rule::{RuleRow, ShownRule};
+use super::rule::{self, RuleRow, ShownRule};
 use crate::gui::boards::keys::cut_or_mend;
 use crate::gui::parts;
 use crate::gui::style::text;
@@ -272,6 +272,10 @@ impl CableCard {
 
     pub(super) fn height(&self, look: Look, width: f32) -> f32 {
         let look = look.of_cable();
+        if look.is_upright {
+            let rules = text::times(self.rules.len().min(MAX_RULES)) * rule::narrow_height(look);
+            return Self::head_height(look) + look.sizes.line() + rules + space::XS;
+        }
         if self.is_one_line(look) {
             return Self::head_height(look);
         }
@@ -299,7 +303,11 @@ impl CableCard {
 
     /// The height of the last line, which leads to the rules and settings that are not shown.
     fn foot_height(&self, look: Look) -> f32 {
-        if self.can_edit && look.detail >= Detail::Brief && !self.rules.is_empty() {
+        if self.can_edit
+            && look.detail >= Detail::Brief
+            && !look.is_upright
+            && !self.rules.is_empty()
+        {
             look.sizes.target
         } else if self.rules.len() > MAX_RULES {
             look.sizes.line()
@@ -314,6 +322,10 @@ impl CableCard {
     }
 
     fn head_height(look: Look) -> f32 {
+        if look.is_upright {
+            // The title, the state and each button have a line of their own.
+            return look.head() + look.sizes.line() + 2.0 * (look.sizes.control + 2.0);
+        }
         if look.is_diagram {
             // The buttons are below the title.
             return look.head() + look.sizes.control + 2.0;
@@ -343,7 +355,13 @@ impl CableCard {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         let mut head = take_top(&mut room, Self::head_height(look));
         let mut second_line = take_top(&mut room, look.sizes.line());
-        if look.is_diagram {
+        if look.is_upright {
+            self.show_kind(canvas, take_top(&mut head, look.head()));
+            self.show_state(canvas, take_top(&mut head, look.sizes.line()));
+            if !self.is_remote {
+                self.show_buttons(canvas, head);
+            }
+        } else if look.is_diagram {
             let title = take_top(&mut head, look.head());
             self.show_state(canvas, self.show_kind(canvas, title));
             if !self.is_remote {
@@ -368,9 +386,12 @@ impl CableCard {
         let ends = self.ends.each_ref().map(String::as_str);
         for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
             let id = canvas.id(&part).with(index);
-            let place = take_top(&mut room, row.height());
             let shown = ShownRule { rule, ends, direction, works: self.condition.works() };
-            if let Some(switch) = row.show(canvas, id, &shown, place) {
+            if look.is_upright {
+                shown.show_narrow(canvas, id, take_top(&mut room, rule::narrow_height(look)));
+            } else if let Some(switch) =
+                row.show(canvas, id, &shown, take_top(&mut room, row.height()))
+            {
                 canvas.request = Some(Request::Switch(self.id.clone(), index, switch));
             }
         }
@@ -442,21 +463,25 @@ impl CableCard {
         canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
         let colour = event_text::state_colour(canvas.palette, *level);
         let room = room.with_min_x(room.left() + space::M + 2.0);
-        canvas.text(room, texts, canvas.look.sizes.font(), colour)
+        let sizes = canvas.look.sizes;
+        let font = if canvas.look.is_upright { sizes.small_font() } else { sizes.font() };
+        canvas.text(room, texts, font, colour)
     }
 
     fn offers_slow_motion(&self, canvas: &Canvas<'_>) -> bool {
         canvas.has_buttons && !self.is_remote && !self.rules.is_empty()
     }
 
-    /// Shows the buttons at the right edge of `room`, or in the diagram at its left edge. Returns the room at their left.
+    /// Shows the buttons at the right edge of `room`, or in the diagram at its left edge, and in the upright one below each other.
+    /// Returns the room at their left.
     fn show_buttons(&self, canvas: &mut Canvas<'_>, room: Rect) -> Rect {
         let Canvas { ui, look, .. } = *canvas;
         let cut = cable_buttons::cut(ui, &self.name, self.condition == Condition::Cut, look.sizes);
         let for_kind = if look.is_diagram { 0.0 } else { look.sizes.text * KIND_WIDTH };
         let mut buttons = Vec::new();
         if self.offers_slow_motion(canvas) {
-            let width = room.width() - cut.size(ui).x - space::XS - for_kind;
+            let beside = if look.is_upright { 0.0 } else { cut.size(ui).x + space::XS + for_kind };
+            let width = room.width() - beside;
             buttons.push(cable_buttons::slow_motion(
                 ui,
                 &self.name,
@@ -469,7 +494,16 @@ impl CableCard {
         let width = button::row_width(ui, &buttons);
         let row = if look.is_diagram { room.with_max_x(room.left() + width) } else { room };
         let id = canvas.id(&Selection::Cable(self.id.clone())).with("buttons");
-        let mut responses = button::row_at_right(ui, id, row, buttons);
+        let mut responses = if look.is_upright {
+            let mut rest = room;
+            let column = buttons.into_iter().enumerate().map(|(index, button)| {
+                let line = take_top(&mut rest, look.sizes.control + 2.0);
+                button.show_at(ui, id.with(index), line.shrink2(vec2(0.0, 1.0)))
+            });
+            column.collect()
+        } else {
+            button::row_at_right(ui, id, row, buttons)
+        };
         if responses.pop().is_some_and(|cut| cable_buttons::is_single_click(&cut)) {
             cut_or_mend(canvas.cx, &self.id, canvas.outbox);
         }

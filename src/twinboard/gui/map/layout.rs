@@ -45,6 +45,8 @@ pub(super) struct Conditions {
     pub can_grow: bool,
     /// Whether programs have windows of their own.
     pub has_windows: bool,
+    /// Whether *A+* is on.
+    pub is_enlarged: bool,
     /// Whether the map is that of a lesson, which keeps the lines of its programs if it can.
     pub needs_programs: bool,
 }

@@ -11,7 +11,7 @@ use twinboard_execution::world::reading::recovery::is_start;
 
 use super::canvas::Canvas;
 use super::look::{Detail, Look};
-use super::node::NodeCard;
+use super::node::{NodeCard, RetainedTopic};
 use super::traffic::Received;
 use crate::gui::style::tokens::space;
 use crate::gui::style::{text, theme};
@@ -33,6 +33,8 @@ pub(super) enum Line {
     Badges(String, Vec<([String; 2], Level)>),
     /// Badges for the settings of a node. A small card has them only if one is unusual.
     Settings(Vec<([String; 2], Level)>),
+    /// The states that a broker retains on one topic.
+    Retained(RetainedTopic),
     /// The numbers that have arrived.
     Strip(Vec<StripPart>),
     /// What a program received last; `None` before the first message. A click shows its path.
@@ -61,6 +63,7 @@ impl Line {
             | Self::Received(_)
             | Self::State(..)
             | Self::Badges(..)
+            | Self::Retained(_)
             | Self::Strip(_) => look.sizes.line(),
             Self::Session(_) | Self::Command(_) if look.detail == Detail::Full => look.sizes.line(),
             Self::Session(_) if look.has_switches() => look.sizes.line(),
@@ -219,6 +222,9 @@ impl NodeCard {
             }
             Line::Badges(lead, badges) => show_badges(canvas, room, lead, badges),
             Line::Settings(badges) => show_badges(canvas, room, "", badges),
+            Line::Retained(topic) => {
+                topic.show(canvas, canvas.id(&self.part).with(&topic.topic), &self.name, room);
+            }
             Line::Strip(parts) => show_strip(canvas, room, parts),
             Line::Command(words) => {
                 let font = egui::FontId::monospace(sizes.small_font().size);

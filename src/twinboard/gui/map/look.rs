@@ -34,6 +34,8 @@ pub(super) struct Look {
     pub sizes: Sizes,
     /// Whether the cards are those of the [diagram](super::diagram).
     pub is_diagram: bool,
+    /// Whether that diagram has the programs above their brokers.
+    pub is_upright: bool,
 }
 
 impl Look {
@@ -41,12 +43,22 @@ impl Look {
         // A finger needs more than a line.
         let has_room = detail == Detail::Full && !sizes.is_touch();
         let switches = if has_room { Switches::Shown } else { Switches::Hidden };
-        Self { detail, switches, scale, sizes: sizes.scaled(scale), is_diagram: false }
+        let sizes = sizes.scaled(scale);
+        Self { detail, switches, scale, sizes, is_diagram: false, is_upright: false }
     }
 
     /// A look for the diagram, where the detail decides only how large the tiles are.
     pub(super) fn of_diagram(detail: Detail, scale: f32, sizes: Sizes) -> Self {
         Self { switches: Switches::Shown, is_diagram: true, ..Self::new(detail, scale, sizes) }
+    }
+
+    /// The same for the upright diagram, which has no room for switches.
+    pub(super) fn upright(detail: Detail, sizes: Sizes) -> Self {
+        Self {
+            switches: Switches::Hidden,
+            is_upright: true,
+            ..Self::of_diagram(detail, 1.0, sizes)
+        }
     }
 
     /// The look of a cable's card. In the diagram, that is as high as the boards, and shows everything.
@@ -74,6 +86,9 @@ impl Look {
 
     /// The distance of a card's content from its left and right edge.
     pub(super) fn padding(self) -> f32 {
+        if self.is_upright {
+            return space::XS;
+        }
         if self.detail >= Detail::Brief && !self.is_diagram { space::M } else { space::S }
     }
 

@@ -198,6 +198,7 @@ impl Map {
             sizes: theme::sizes(ui),
             can_grow: self.can_build,
             has_windows: self.has_windows,
+            is_enlarged: theme::is_enlarged(ui.ctx()),
             needs_programs: self.is_of_lesson(),
         };
         let places = self.layout.update(ui, &cards, conditions);

@@ -29,6 +29,28 @@ pub(super) struct ShownRule<'a> {
     pub works: bool,
 }
 
+impl ShownRule<'_> {
+    /// Shows the rule on the narrow card of the upright diagram: its topic, and below it the rest.
+    pub(super) fn show_narrow(&self, canvas: &Canvas<'_>, id: Id, mut room: Rect) {
+        let Canvas { ui, look, palette, .. } = *canvas;
+        let Self { rule, direction, .. } = *self;
+        let gap = take_top(&mut room, space::S);
+        ui.painter().hline(gap.x_range(), gap.center().y, (1.0, palette.edge));
+        controls::name_painted(ui, id, room, &rule.to_string()).on_hover_text(rule.to_string());
+        let (topic, rest) = room.split_top_bottom_at_fraction(0.5);
+        canvas.text(topic, &[rule.pattern()], look.sizes.small_font(), palette.text);
+        let colour = if self.works { palette.accent } else { palette.weak };
+        let rest = direction.map_or(rest, |way| canvas.icon(rest, arrow(rule, way), colour));
+        let words = format!("{}, {}", rule.direction(), rule.qos());
+        canvas.text(rest, &[words], look.sizes.small_font(), palette.text);
+    }
+}
+
+/// The height of [`ShownRule::show_narrow`].
+pub(super) fn narrow_height(look: Look) -> f32 {
+    space::S + 2.0 * (look.sizes.line() - 2.0)
+}
+
 /// How the rules of one card are laid out.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RuleRow {

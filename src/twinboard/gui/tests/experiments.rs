@@ -237,7 +237,7 @@ fn the_last_step_of_the_plan_begins_with_the_first_switch() {
     let mut app = dual_board();
     app.offer(scenarios());
     click(&mut app, &[RETAIN, RETAIN, "Close the confirmation", "Close the hints"]);
-    click(&mut app, &["Lessons", "Step 4 of the plan*"]);
+    click(&mut app, &["Lessons", "Step 5 of the plan*"]);
     app.expect(&[HINT]);
 }
 
@@ -366,7 +366,7 @@ fn a_student_who_follows_the_status_bar_makes_all_experiments() {
         ("Click a sensor of Card 1 monitor, and then click \"Start\"", &[SENSOR_1]),
         ("Now click \"Start\" on Card 2 monitor.", &[START]),
         ("Click \"Cut\" at a bridge", &["Cut cable *", SENSOR_1]),
-        ("and then click \"Mend\"", &["Mend cable *"]),
+        ("Now click \"Mend\"", &["Mend cable *"]),
         ("Click \"Slow motion\" at the bridge", &["Slow motion*"]),
         ("Slow motion", &["Slow motion*"]),
     ];
@@ -478,4 +478,20 @@ fn card_1_restores_from_sensors_all_unless_its_own_topic_differs() {
             "sensors/all and sensors/card1 differed for sensor 1. Card 1 monitor took sensors/card1.",
         ],
     );
+}
+
+#[test]
+fn a_hint_does_not_return_after_another_step_or_at_the_next_start() {
+    let stop = "Click \"Stop\" on Card 2 monitor";
+    let folder = || Folder::builtin("dual-board").expect("built in");
+    let mut app = TestApp::playing_files(folder(), LAPTOP, None);
+    app.click("Click sensor 2*");
+    app.expect(&[stop]);
+    app.click("Restart Global display on the map");
+    app.frames(60);
+    assert!(!app.shows_part(stop) && app.shows_part("Click \"Cut\""), "{:?}", app.names());
+
+    let mut storage = fixtures::MemoryStorage::default();
+    app.harness.state().save(&mut storage);
+    TestApp::playing_files(folder(), LAPTOP, Some(&storage)).expect(&["Click \"Cut\" at a bridge"]);
 }

@@ -11,6 +11,7 @@ mod controls;
 mod demo;
 mod devices;
 mod diagram;
+mod enlarged;
 mod experiments;
 mod journeys;
 mod judge;

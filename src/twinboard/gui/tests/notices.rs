@@ -140,7 +140,7 @@ fn one_click_restarts_a_program_and_a_replay_shows_what_came_back() {
     let mut app = TestApp::new(&lab.click("card2_monitor", 5).snapshot());
     app.click("Restart Card 2 monitor on the map");
     app.update(&lab.execute(app.take_commands().remove(0)).snapshot());
-    app.expect(&["Card 2 monitor started: sensors 1, 2, 3, 4, 5, 6 came from retained"]);
+    app.expect(&["Card 2 monitor started: sensors 1, 2, 3 came from the retained sensors/card1"]);
     app.click("Replay slowly");
     app.expect(&["Click sensor 5 of Card 2 monitor, now unknown"]);
     app.frames(20);

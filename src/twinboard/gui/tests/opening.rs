@@ -23,10 +23,27 @@ fn another_scenario_is_chosen_and_the_windows_close() {
         mode: Mode::Simulated,
         theme,
         engine: None,
+        is_return: false,
         part_of_plan: None,
     };
     assert_eq!(next.get(), Some(&choice));
     assert_eq!(app.take_commands(), [Command::Quit]);
+}
+
+#[test]
+fn the_built_in_systems_come_before_the_recent_ones() {
+    let mut app = TestApp::new(&fixtures::dual_board());
+    app.offer(scenarios());
+    app.click("Open");
+    assert!(app.place("Open Dual board").bottom() < app.place("gone").top());
+}
+
+#[test]
+fn a_lesson_has_a_way_back_to_the_dual_board() {
+    let mut learner = TestApp::playing("whose-in", LAPTOP);
+    let next = learner.offer(scenarios());
+    learner.click_last("Dual board");
+    assert_eq!(next.get().map(|it| (&*it.scenario, it.is_return)), Some(("dual-board", true)));
 }
 
 #[test]
@@ -70,9 +87,9 @@ fn each_step_of_the_plan_opens_its_lesson_or_the_dual_board() {
     for (running, step, expected) in [
         ("counting", 1, Some(("dual-board", Mode::Real))),
         ("counting", 2, Some(("whose-in", Mode::Lesson))),
-        ("dual-board", 3, Some(("restoring", Mode::Lesson))),
+        ("dual-board", 4, Some(("restoring", Mode::Lesson))),
         // A dual board that is open goes on, with its states.
-        ("dual-board", 4, None),
+        ("dual-board", 5, None),
     ] {
         let mut app = TestApp::playing(running, LAPTOP);
         let next = app.offer(scenarios());

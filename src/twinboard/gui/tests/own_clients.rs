@@ -138,6 +138,26 @@ fn a_resumed_session_shows_the_subscriptions_that_only_its_broker_knows() {
 }
 
 #[test]
+fn each_client_has_one_box_with_a_name_of_its_own() {
+    let mut lab = LiveLab::start(&dual_board());
+    let stop = Command::Node { node: program("card1_monitor"), action: Action::Stop };
+    lab.world().requests.send(stop.into()).expect("it runs");
+    lab.wait_until(|lab| lab.app.find("Start Card 1 monitor on the map").is_some());
+    let without_id = &b"\x10\x0c\0\x04MQTT\x04\x02\0\0\0\0"[..];
+    let successor = &b"\x10\x19\0\x04MQTT\x04\0\0\0\0\x0dcard1_monitor"[..];
+    let _streams = [without_id, without_id, successor].map(|connect| {
+        let mut stream = TcpStream::connect(lab.address([127, 0, 0, 1])).expect("it listens");
+        stream.write_all(connect).expect("sent");
+        stream
+    });
+    lab.wait_for_clients(3);
+    lab.wait_until(|lab| lab.snapshot.successor(&program("card1_monitor")).is_some());
+    let outside = OutsideClient::all(&lab.snapshot, &lab.snapshot.hosts[0]);
+    let names: Vec<_> = outside.iter().map(OutsideClient::name).collect();
+    assert_eq!(names, ["Client 1 without an id", "Client 2 without an id"]);
+}
+
+#[test]
 fn a_command_is_executed_only_after_consent_to_its_exact_words() {
     let with_command = |file: &str| {
         let mut files = dual_board();

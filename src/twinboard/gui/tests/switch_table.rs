@@ -96,6 +96,18 @@ fn lab_with(switches: &[(&str, NodeSwitch)], is_used: bool) -> SimLab {
     if is_used { lab } else { SimLab::of(&files) }
 }
 
+/// The payload and the retain flag of each message that a program has got on `topic` since a trace entry.
+fn received(lab: &mut SimLab, since: u64, name: &str, topic: &str) -> Vec<(String, bool)> {
+    let snapshot = lab.snapshot();
+    let messages = snapshot.entries.since(since).filter_map(|entry| {
+        let Event::Packet(packet) = &entry.event else { return None };
+        let publish = packet.publish().filter(|it| it.topic.as_str() == topic)?;
+        let payload = String::from_utf8_lossy(&publish.payload).into_owned();
+        (packet.receiver().name() == name).then_some((payload, publish.retain))
+    });
+    messages.collect()
+}
+
 /// Sets sensors 1 to 3 to KO while a program of board 2 is down. Returns how many of these three
 /// changes it then receives on `topic`, and whether its last message there has them all.
 fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -> (usize, bool) {
@@ -117,13 +129,8 @@ fn click_while_down(lab: &mut SimLab, name: &str, is_power: bool, topic: &str) -
     } else {
         lab.act(name, Action::Start)
     };
-    let snapshot = lab.snapshot();
-    let payloads = snapshot.entries.since(since).filter_map(|entry| {
-        let Event::Packet(packet) = &entry.event else { return None };
-        let publish = packet.publish().filter(|it| it.topic.as_str() == topic)?;
-        (packet.receiver().name() == name).then(|| publish.payload.clone())
-    });
-    let payloads: Vec<_> = payloads.map(|it| String::from_utf8_lossy(&it).into_owned()).collect();
+    let payloads: Vec<_> =
+        received(lab, since, name, topic).into_iter().map(|(it, _)| it).collect();
     let changes: BTreeSet<_> = payloads.iter().filter(|it| it.contains("1\": false")).collect();
     (changes.len(), payloads.last().is_some_and(|it| it.contains("3\": false")))
 }
@@ -304,14 +311,11 @@ fn a_ko_that_is_undone_while_its_broker_is_down_reaches_the_display() {
             }
             lab.act(broker, if action == Action::Freeze { Action::Thaw } else { Action::Start });
             lab.wait(Duration::from_secs(20));
-            let (snapshot, ko) = (lab.snapshot(), format!("\"sensor_{sensor}\": false"));
+            let ko = format!("\"sensor_{sensor}\": false");
             let mut are_ko = vec![false];
-            are_ko.extend(snapshot.entries.since(since).filter_map(|entry| {
-                let Event::Packet(packet) = &entry.event else { return None };
-                let publish = packet.publish().filter(|it| it.topic.as_str() == "sensors/all")?;
-                let is_new = packet.receiver().name() == DISPLAY && !publish.retain;
-                is_new.then(|| String::from_utf8_lossy(&publish.payload).contains(&ko))
-            }));
+            let messages = received(&mut lab, since, DISPLAY, "sensors/all");
+            let live = messages.iter().filter(|(_, is_retained)| !is_retained);
+            are_ko.extend(live.map(|(payload, _)| payload.contains(&ko)));
             are_ko.dedup();
             assert_eq!(are_ko.len() - 1, 30, "{monitor}, {action}");
             check_no_alarm(&mut lab);
@@ -351,7 +355,9 @@ fn a_disk_matters_only_when_its_broker_ends() {
         lab.click(CARD1, 2).power("board1", false).power("board1", true);
         assert_eq!(tiles(&lab.snapshot(), CARD1), "OKO");
         let app = window(&mut lab);
-        assert!(app.shows_part("the copy on sensors/all") && app.shows_part("\"Disk\" is off"));
+        assert!(
+            app.shows_part("Board 2's retained sensors/all") && app.shows_part("\"Disk\" is off")
+        );
         assert_eq!(app.verdict_level(), Level::Warn);
     }
 }
@@ -654,4 +660,22 @@ fn what_a_display_has_missed_ranks_above_the_mistake_of_a_watcher() {
     click_while_down(&mut lab, CARD2, false, "sensors/card1");
     assert!(!lab.snapshot().lab.mistakes.is_empty());
     assert!(window(&mut lab).shows_part("\"Persistent session\" is off on Card 2 monitor."));
+}
+
+/// In real time, it is a client from outside that misses messages while the broker restarts.
+#[test]
+fn a_miss_after_a_changed_rule_is_told_only_until_the_next_click() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    files.set_switch(DISPLAY, PersistentSession(false)).expect("it has this switch");
+    let mut lab = SimLab::of(&files);
+    let mut app = window(&mut lab);
+    let conf = files.files.get_mut("board2.conf").expect("a config file");
+    *conf = conf.replace("card1 in 2", "card1 in 1");
+    run_files(&mut lab, &files);
+    app.update(&inspected(&mut lab));
+    lab.cut(DISPLAY).click(CARD1, 1).click(CARD1, 1).mend(DISPLAY).wait(Duration::from_secs(10));
+    app.update(&inspected(&mut lab));
+    assert!(app.shows_part("missed"), "{:?}", app.names());
+    app.click("Click sensor 2*");
+    assert!(!app.shows_part("missed"), "{:?}", app.names());
 }

@@ -20,7 +20,7 @@ pub(super) fn screen(size: Vec2, [left, top, bottom]: [f32; 3]) -> Screen {
 pub(super) const PANELS: [[f32; 3]; 3] = [[0.0; 3], [0.0, 0.0, 48.0], [64.0, 32.0, 0.0]];
 pub(super) const SMALL_LAPTOP: Vec2 = vec2(1280.0, 720.0);
 
-fn size_on(screen: Screen, snapshot: &Snapshot, name: &str) -> Vec2 {
+pub(super) fn size_on(screen: Screen, snapshot: &Snapshot, name: &str) -> Vec2 {
     arrangement::arrange(snapshot, Some(screen)).monitors[&program(name)].size
 }
 
@@ -29,7 +29,7 @@ fn on_laptop(snapshot: &Snapshot, name: &str) -> TestApp {
 }
 
 /// The font size that all states of a window have.
-fn state_size(app: &TestApp) -> f32 {
+pub(super) fn state_size(app: &TestApp) -> f32 {
     let mut sizes = app.font_sizes();
     sizes.retain(|(text, _)| ["OK", "KO"].contains(text));
     assert!(sizes.iter().all(|(_, size)| size.total_cmp(&sizes[0].1).is_eq()), "{sizes:?}");
@@ -131,15 +131,16 @@ fn the_notes_and_the_line_follow_a_click_and_a_restart() {
     assert_eq!(notes_and_line(lab, CARD2).1, "Received sensors/card1, and published sensors/all.");
 
     lab.act(CARD2, Action::Stop).click(CARD1, 1).act(CARD2, Action::Start);
-    let notes = "restored, restored, restored, was queued, was queued, was queued";
+    let notes = "restored, restored, restored, was queued, restored, restored";
     let restore = "Queued: sensor 1 KO. Restored from the retained sensors/all.";
     expect(lab, CARD2, notes, restore);
     // Card 1 publishes the same states again, which changes no tile.
     lab.wait(Duration::from_mins(5)).act(CARD1, Action::Restart);
+    let notes = "restored, restored, restored, -, -, -";
     expect(lab, CARD2, notes, "Received sensors/card1, and published sensors/all.");
     expect(lab, CARD1, "restored, restored, restored", "Restored from the retained sensors/all.");
     lab.click(CARD2, 5);
-    let notes = "restored, clicked, restored, -, -, -";
+    let notes = "-, clicked, -, -, -, -";
     expect(lab, CARD2, notes, "Published sensors/all. Its broker has it.");
 }
 
@@ -155,6 +156,23 @@ fn the_display_does_not_count_the_states_behind_a_cut_bridge_as_ok() {
     let lab = &mut SimLab::builtin("dual-board");
     lab.click(CARD2, 4).cut("bridge_to_broker1").wait(Duration::from_secs(2));
     on_laptop(&lab.snapshot(), DISPLAY).expect(&["1 KO, 3 out of date, 2 OK"]);
+    lab.mend("bridge_to_broker1").wait(Duration::from_secs(10)).click(CARD1, 1);
+    lab.cut("bridge_to_broker1").wait(Duration::from_secs(2));
+    on_laptop(&lab.snapshot(), DISPLAY).expect(&["1 KO, 3 out of date (1 KO), 2 OK"]);
+}
+
+#[test]
+fn the_line_counts_dropped_clicks_until_a_change_that_drops_none() {
+    let lab = &mut SimLab::builtin("dual-board");
+    lab.act("board1", Action::Stop);
+    for _ in 0..1002 {
+        lab.0.execute(Command::Toggle { program: program(CARD1), sensor: 1.into() });
+    }
+    let app = on_laptop(&lab.wait(Duration::from_secs(1)).snapshot(), CARD1);
+    assert!(app.painted().contains(&"Dropped 2 changes."), "{:?}", app.painted());
+    lab.act("board1", Action::Start).wait(Duration::from_secs(30));
+    lab.act("board1", Action::Freeze).click(CARD1, 2);
+    assert_eq!(notes_and_line(lab, CARD1).1, "Published sensors/card1. No acknowledgement yet.");
 }
 
 #[test]

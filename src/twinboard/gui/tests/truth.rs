@@ -69,7 +69,7 @@ fn a_wrong_direction_is_named_and_undone() {
     app.expect(&[
         "The displays show wrong states",
         "Global display shows sensor 2 as unknown; wrong, the sensor is KO",
-        "Sensor 2 = KO: not forwarded by the bridge. No rule matches it in this direction. Add a rule such as \"topic sensors/card1 in 2\" to board2.conf.",
+        "Sensor 2 = KO: not forwarded by the bridge. No rule matches it in this direction. In board2.conf, turn \"topic sensors/card1 out 2\" to \"in\".",
     ]);
     app.click("The displays show wrong states");
     app.expect(&["Rules in Board 2's board2.conf"]);

@@ -33,7 +33,7 @@ fn fail_board2(lab: &mut SimLab) -> &mut SimLab {
 #[test]
 fn a_board_has_its_own_states_from_its_disk_and_a_missed_click_from_the_bridges_queue() {
     why(fail_board2(&mut SimLab::builtin("dual-board"))).expect(&[
-        "4, 5, 6 from Board 2's disk.",
+        "sensors 1, 3, 4, 5, 6 came from Board 2's disk, sensor 2 from the queued sensors/card1.",
         "sensor 5 KO, sensor 6 OK. Source: Board 2's disk, retained message",
         "Source: Board 1's broker, queued for the bridge, sensors/card1, over the bridge.",
         "Global display has sensor 2 KO. Source: Card 2 monitor, published after the start",
@@ -49,7 +49,7 @@ fn a_clean_bridge_has_no_queue_and_fetches_the_retained_message() {
     let mut lab = changed("\nrestart_timeout", "\ncleansession true\nrestart_timeout");
     let app = why(fail_board2(&mut lab));
     app.expect(&["Source: Board 1's broker, retained message, sensors/card1, over the bridge."]);
-    app.expect(&["from Board 1's retained messages"]);
+    app.expect(&["from Board 1's retained sensors/card1"]);
     assert!(!app.shows_part("Source: Board 1's broker, queued"));
 }
 

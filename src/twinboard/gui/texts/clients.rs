@@ -29,13 +29,18 @@ pub(crate) struct OutsideClient<'a> {
     pub at_broker: Option<&'a SessionView>,
     /// Whether the user has cut this client off.
     pub is_cut: bool,
+    /// Which one it is, from 1 on, if its board has several clients without an id.
+    number: Option<usize>,
 }
 
 impl<'a> OutsideClient<'a> {
     /// The outside clients of a board, in the order in which they came. A client that has left
-    /// counts only if it still has a session of its own, or has made a mistake.
+    /// counts only if it still has a session of its own, or has made a mistake. One that has taken the
+    /// place of a program is shown as that program.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let mut all = Self::including_gone(snapshot, host);
+        let successors = || snapshot.programs().filter_map(|(_, it)| snapshot.successor(&it.name));
+        all.retain(|client| successors().all(|it| it.client.session != client.session));
         all.retain(|client| {
             !(client.is_gone() || client.has_left_a_programs_place(snapshot))
                 || snapshot.lab.mistakes.iter().any(|mistake| mistake.session == client.session)
@@ -67,6 +72,13 @@ impl<'a> OutsideClient<'a> {
             let seen = seen_here().find(|client| client.session == session);
             found.push(Self::new(snapshot, host, session, seen));
         }
+        let without_id =
+            |client: &&mut Self| !client.is_gone() && client.seen.is_some_and(Client::is_anonymous);
+        if let all @ [_, _, ..] = &mut found.iter_mut().filter(without_id).collect::<Vec<_>>()[..] {
+            for (number, client) in (1..).zip(all) {
+                client.number = Some(number);
+            }
+        }
         found
     }
 
@@ -87,7 +99,7 @@ impl<'a> OutsideClient<'a> {
             };
             live.cut_clients.contains(&(cable, session.client.clone()))
         });
-        Self { session, seen, at_broker, is_cut }
+        Self { session, seen, at_broker, is_cut, number: None }
     }
 
     /// The client with this session, even if it has left. The session's own board is searched
@@ -119,6 +131,7 @@ impl<'a> OutsideClient<'a> {
 
     pub(crate) fn name(&self) -> String {
         match self.seen {
+            _ if let Some(number) = self.number => format!("Client {number} without an id"),
             Some(client) if client.is_anonymous() => "Client without an id".to_owned(),
             _ => visible(&self.session.client),
         }

@@ -26,6 +26,8 @@ use super::names;
 
 /// More sensors or sessions than these are counted, not named.
 const MAX_SENSORS: usize = 6;
+/// The topics from which states have come are named, unless they are more than these.
+const MAX_TOPICS: usize = 2;
 const MAX_NAMES: usize = 2;
 
 /// Follows the last start for the status bar of the Lab.
@@ -182,7 +184,7 @@ pub(crate) fn remark(snapshot: &Snapshot, recovery: &Recovery) -> Option<String>
     Some(format!("A program has no disk, so it has only what its broker sends: {received}."))
 }
 
-/// "sensors 1, 2 came from a queue, sensor 4 from defaults". Returns `None` if none of the states
+/// "sensors 1, 2 came from the queued sensors/card1, sensor 4 from defaults". Returns `None` if none of the states
 /// has come back.
 pub(crate) fn sources<'a>(
     system: &System,
@@ -193,17 +195,20 @@ pub(crate) fn sources<'a>(
         _ => None,
     });
     let has_many_disks = disks.collect::<BTreeSet<_>>().len() > 1;
+    let topics: BTreeSet<_> = tiles.clone().filter_map(RestoredTile::topic).collect();
     let mut groups: Vec<(String, Vec<&SensorName>)> = Vec::new();
     for tile in tiles {
+        let named = tile.topic().filter(|_| topics.len() <= MAX_TOPICS).map(visible);
+        let what = named.as_deref().unwrap_or("messages");
         let from = match &tile.source {
             Source::Disk(..) if has_many_disks => "the brokers' disks".to_owned(),
             Source::Disk(broker, _) => disk(system, broker),
             Source::Broker(broker, KeptAs::Retained) if tile.bridges > 0 => {
-                format!("{}'s retained messages", names::endpoint(system, broker))
+                format!("{}'s retained {what}", names::endpoint(system, broker))
             }
-            Source::Broker(_, KeptAs::Retained) => "retained messages".to_owned(),
+            Source::Broker(_, KeptAs::Retained) => format!("the retained {what}"),
             Source::Broker(broker, KeptAs::Unknown) => names::broker(system, broker),
-            Source::Broker(..) => "a queue".to_owned(),
+            Source::Broker(..) => format!("the queued {what}"),
             Source::Publisher(_) => "new messages".to_owned(),
             Source::Default => "defaults".to_owned(),
             Source::Memory | Source::Changed | Source::Missing | Source::Untraced => continue,
@@ -211,6 +216,12 @@ pub(crate) fn sources<'a>(
         let from = match tile.topic() {
             // The copy of an own sensor on its own disk is no news.
             Some(_) if tile.is_from_disk() && tile.bridges == 0 => from,
+            Some(_)
+                if named.is_some()
+                    && matches!(tile.source, Source::Broker(_, kept) if kept != KeptAs::Unknown) =>
+            {
+                from
+            }
             Some(topic) if tile.is_own() && tile.sensor.topic.as_ref() != Some(topic) => {
                 format!("{from} (the copy on {})", visible(topic))
             }
@@ -358,13 +369,13 @@ mod tests {
         assert_eq!(sentence(&mut lab), "", "a first start");
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Restart)),
-            "Card 2 monitor started: sensors 1, 2, 3, 4, 5, 6 came from retained messages."
+            "Card 2 monitor started: sensors 1, 2, 3 came from the retained sensors/card1, sensors 4, 5, 6 from the retained sensors/all."
         );
         assert_eq!(sentence(lab.click("card1_monitor", 1)), "", "a click ends it");
         lab.act("card2_monitor", Action::Kill).click("card1_monitor", 3);
         assert_eq!(
             sentence(lab.act("card2_monitor", Action::Start)),
-            "Card 2 monitor started: sensors 1, 2, 3 came from a queue, sensors 4, 5, 6 from retained messages."
+            "Card 2 monitor started: sensors 1, 2, 4, 5, 6 came from the retained sensors/all, sensor 3 from the queued sensors/card1."
         );
     }
 

@@ -56,7 +56,7 @@ mod tests {
             let loaded =
                 lesson::load(&Folder::builtin_lesson(name).expect("built in")).expect("a lesson");
             for part in 1..=loaded.lesson.parts.len() {
-                let task = loaded.task(part - 1).expect("a task");
+                let Some(task) = loaded.task(part - 1) else { continue };
                 let story = match &task.answer {
                     _ if task.engine.is_some() => continue,
                     Answer::Change(solution) => {

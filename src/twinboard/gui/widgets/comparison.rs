@@ -13,6 +13,8 @@ use crate::gui::texts::scene_text;
 
 /// This many scenes are shown from the first packet that differs on: a whole handshake of QoS 2.
 const FIRST_SCENES: usize = 4;
+/// This many retained or queued messages of a restore are shown.
+const RESTORE_SCENES: usize = 3;
 /// The time between two frames of the animation.
 const FRAME_PAUSE: std::time::Duration = std::time::Duration::from_millis(60);
 /// How long each of them takes, in seconds.
@@ -74,9 +76,19 @@ impl Side {
         self.scenes.iter().position(|(scene, differs)| *differs && is_wanted(scene))
     }
 
+    /// If a program gets retained or queued messages: the step that causes that, the first of them,
+    /// and the first loss that only this side has.
+    fn restore(&self) -> Option<Vec<usize>> {
+        let caption = |at: &usize| &self.scenes[*at].0.caption;
+        let messages = (0..self.scenes.len()).filter(|at| caption(at).is_restore);
+        let loss = self.first_difference(|scene| scene.caption.tone == Tone::Lost);
+        let step = (0..messages.clone().next()?).rfind(|at| caption(at).tone == Tone::Step);
+        Some(step.into_iter().chain(messages.take(RESTORE_SCENES)).chain(loss).collect())
+    }
+
     /// The indexes of the scenes to show. Unless all are wanted, these are: the first difference
     /// and the scene before it; the first differing scenes in which a message waits, ends or is
-    /// lost; and [`FIRST_SCENES`] scenes from the first differing packet on.
+    /// lost; and the [restore](Self::restore), or else [`FIRST_SCENES`] scenes from the first differing packet on.
     fn shown(&self, shows_all: bool) -> Vec<usize> {
         let first = self.first_difference(|_| true);
         let before = first.unwrap_or(self.scenes.len()).checked_sub(1);
@@ -87,8 +99,8 @@ impl Side {
             .or(first)
             .into_iter()
             .flat_map(|at| at..at + FIRST_SCENES);
-        let chosen: Vec<_> =
-            [before, first].into_iter().chain(decisive).flatten().chain(packets).collect();
+        let mut chosen = self.restore().unwrap_or_else(|| packets.collect());
+        chosen.extend([before, first].into_iter().chain(decisive).flatten());
         // A gap of one scene is filled: the scene takes no more room than the note that it is left out.
         let is_between =
             |at: usize| at > 0 && chosen.contains(&(at - 1)) && chosen.contains(&(at + 1));
@@ -97,12 +109,19 @@ impl Side {
             .collect()
     }
 
-    /// Shows this column. `progress` counts scenes: at 2.5, two are over, the packet of the third
+    /// Shows this column, with its result first. `progress` counts scenes: at 2.5, two are over, the packet of the third
     /// is half way, and the others are invisible.
     fn show(&self, ui: &mut Ui, shows_all: bool, mut progress: f32) {
         let palette = theme::palette(ui);
         ui.set_width(ui.available_width());
         ui.add(Label::new(theme::bold(&self.title)).wrap());
+        let end = if self.states.is_empty() {
+            "The end is the same.".to_owned()
+        } else {
+            format!("At the end\n{}", self.states.join("\n"))
+        };
+        let end = Label::new(end).wrap();
+        theme::strip(palette.accent_fill).show(ui, |ui| ui.add(end));
         let first_packet = self.first_difference(Scene::is_packet);
         let mut next = 0;
         for at in self.shown(shows_all) {
@@ -135,13 +154,6 @@ impl Side {
             ui.ctx().request_repaint_after(FRAME_PAUSE);
         }
         left_out(ui, next, self.scenes.len());
-        let end = if self.states.is_empty() {
-            "The end is the same.".to_owned()
-        } else {
-            format!("At the end\n{}", self.states.join("\n"))
-        };
-        let end = Label::new(end).wrap();
-        theme::strip(palette.accent_fill).show(ui, |ui| ui.add(end));
     }
 }
 
@@ -195,9 +207,14 @@ mod tests {
 
     #[test]
     fn the_short_form_has_what_decides() {
-        for (lesson, part, wanted) in
-            [("four-packets", 1, "PUBREL"), ("lower-qos", 2, "queued at the broker")]
-        {
+        for (lesson, part, wanted) in [
+            ("four-packets", 1, "PUBREL"),
+            ("lower-qos", 2, "queued at the broker"),
+            ("restoring", 1, "Card 2 monitor: sensors/all \"sensor 5 KO\", QoS 2, retained"),
+            ("restoring", 2, "\"sensor 1 KO\", QoS 2, from the queue"),
+            ("restoring", 3, "Card 2 monitor: sensors/all \"sensors 2, 5 KO\", QoS 2, retained"),
+            ("restoring", 4, "Card 1 monitor: sensors/card1 \"sensor 1 KO\", QoS 2, retained"),
+        ] {
             let [_, side] = sides(lesson, part);
             let scenes: Vec<_> = side
                 .shown(false)

@@ -120,7 +120,8 @@ impl<'a> Teller<'a> {
             .map(|seconds| format!(", expires in {seconds} s"));
         let words = format!(", {}{marks}{}", publish.qos, expiry.unwrap_or_default());
         let caption = self.passage(event, tone, words, publish.qos > QoS::AtMostOnce);
-        self.add(Caption { is_duplicate, ..caption }, Some((&journey, topic)));
+        let is_restore = tone == Tone::Delivered && (publish.retain || is_from_queue);
+        self.add(Caption { is_duplicate, is_restore, ..caption }, Some((&journey, topic)));
         // Twinboard's own broker reports an arrival as an event. Of others, there is only this
         // packet.
         let mut brokers =

@@ -9,35 +9,29 @@ use serde_json::Value;
 use super::Sensors;
 use crate::defect::{self, Defect};
 use crate::mqtt::{Message, QoS};
-use crate::program::sensors::clicks::{Click, MAX_CLICKS};
+use crate::program::sensors::clicks::MAX_CLICKS;
 use crate::program::sensors::payload;
-use crate::program::{Event, Output, Token};
+use crate::program::{Output, Token};
 
-/// How many of its own payloads a board recognizes when they come back. After an outage, all clicks that have waited are
-/// on their way at once.
-const MAX_ECHOES: usize = MAX_CLICKS + 8;
+/// How many of its own payloads a board recognizes when they come back. After an outage, all
+/// unpublished clicks are on their way at once, behind all that were not acknowledged.
+const MAX_ECHOES: usize = 2 * MAX_CLICKS;
 
 impl Sensors {
-    /// Lets the present values of the own sensors wait for their publication.
-    pub(super) fn add_click(&mut self, place: usize) {
-        let sensors = self.settings.sensors.iter().zip(&self.values);
-        let values = sensors.map(|(sensor, value)| value.clone().filter(|_| sensor.is_own()));
-        if self.clicks.add(Click { place, values: values.collect() }).is_some() {
-            self.state.dropped_clicks += 1;
-            let so_far = self.state.dropped_clicks;
-            if 10_u64.pow(so_far.ilog10()) == so_far {
-                self.state.shown.tell(Event::ClicksDropped { so_far });
-            }
-        }
-    }
-
-    /// The publications that are needed and allowed now: first the clicks that newer ones have
-    /// followed, and then the current state, which carries the last click.
+    /// The publications that are needed and allowed now: first the clicks, and then the current state
+    /// of each topic for which no click waits.
     pub(super) fn publications(&mut self, now: Duration) -> Vec<Output> {
         let mut outputs = Vec::new();
-        while self.clicks.has_several() && self.publish_earlier_click(now, &mut outputs) {}
-        if !self.clicks.has_several() && self.has_room() {
-            self.publish_current_state(now, &mut outputs);
+        while let Some(publications) = self.publish_next_click(now) {
+            outputs.extend(publications);
+        }
+        if self.has_room() {
+            for at in 0..self.topics.len() {
+                if self.topics[at].must_publish && self.may_publish(at) && !self.has_clicks(at) {
+                    let values = self.values.clone();
+                    outputs.extend(self.publish(now, at, &values));
+                }
+            }
         }
         if self.send_window.needs_probe() {
             outputs.push(self.probe(now));
@@ -45,43 +39,29 @@ impl Sensors {
         outputs
     }
 
-    /// Returns false if the click must go on waiting.
-    fn publish_earlier_click(&mut self, now: Duration, outputs: &mut Vec<Output>) -> bool {
-        let topics = self.topics_of_next_click();
-        let is_ready = self.has_room() && topics.iter().all(|at| self.may_publish(*at));
-        let click = if is_ready { self.clicks.take_next() } else { None };
-        let Some(Click { place, values }) = click else { return false };
-        let pairs = values.into_iter().zip(&self.values);
-        let values: Vec<_> =
-            pairs.map(|(then, current)| then.or_else(|| current.clone())).collect();
-        for at in topics {
-            outputs.extend(self.publish(now, at, &values, Some(place)));
-        }
-        true
-    }
-
-    fn publish_current_state(&mut self, now: Duration, outputs: &mut Vec<Output>) {
-        let clicked_topics = self.topics_of_next_click();
-        let is_click_ready = clicked_topics.iter().all(|at| self.may_publish(*at));
-        let click = if is_click_ready { self.clicks.take_next() } else { None };
-        for at in 0..self.topics.len() {
-            let place = click.as_ref().filter(|_| clicked_topics.contains(&at)).map(|it| it.place);
-            if (self.topics[at].must_publish || place.is_some()) && self.may_publish(at) {
-                let values = self.values.clone();
-                outputs.extend(self.publish(now, at, &values, place));
-            }
-        }
-    }
-
-    /// The indexes of the topics on which the next click is published.
-    fn topics_of_next_click(&self) -> Vec<usize> {
-        let Some(place) = self.clicks.next_place() else { return Vec::new() };
+    /// Publishes the oldest click on each topic of its sensor. `None` if there is none, or if it must go on waiting.
+    fn publish_next_click(&mut self, now: Duration) -> Option<Vec<Output>> {
+        let place = self.state.clicks.unpublished_places().next()?;
         let topics = self.settings.topics.iter().enumerate();
-        topics.filter(|(_, topic)| topic.publish && topic.has(place)).map(|(at, _)| at).collect()
+        let topics = topics.filter(|(_, topic)| topic.publish && topic.has(place));
+        let topics: Vec<_> = topics.map(|(at, _)| at).collect();
+        if !self.has_room() || !topics.iter().all(|at| self.may_publish(*at)) {
+            return None;
+        }
+        let (click, values) = self.state.clicks.take_next(&self.values)?;
+        let publications = topics.into_iter().filter_map(|at| self.publish(now, at, &values));
+        let publications: Vec<_> = publications.collect();
+        self.state.clicks.note_publications(click, &publications);
+        Some(publications)
+    }
+
+    /// Whether an unpublished click belongs on the topic with the index `at`.
+    fn has_clicks(&self, at: usize) -> bool {
+        self.state.clicks.unpublished_places().any(|place| self.settings.topics[at].has(place))
     }
 
     fn has_room(&self) -> bool {
-        !self.send_window.is_full() && !self.clicks.is_full()
+        !self.send_window.is_full() && !self.state.clicks.is_full()
     }
 
     /// Whether the topic with the index `at` can be published now.
@@ -93,14 +73,8 @@ impl Sensors {
         self.state.connection.is_online() && is_safe && values.any(Option::is_some)
     }
 
-    /// Publishes `values` on the topic with the index `at`. `clicked` is the sensor whose click that carries.
-    fn publish(
-        &mut self,
-        now: Duration,
-        at: usize,
-        values: &[Option<Value>],
-        clicked: Option<usize>,
-    ) -> Option<Output> {
+    /// Publishes `values` on the topic with the index `at`.
+    fn publish(&mut self, now: Duration, at: usize, values: &[Option<Value>]) -> Option<Output> {
         let Self { settings, read_rules, .. } = self;
         let topic = &settings.topics[at];
         let payload = payload::encode(topic, values, |place| {
@@ -123,9 +97,6 @@ impl Sensors {
         self.published += 1;
         let token = Token(self.published);
         let message = Message::new(topic.topic.clone(), payload, topic.qos, topic.retain);
-        if let Some(place) = clicked {
-            self.clicks.note_publication(place, token, &message);
-        }
         if self.is_on_real_machine {
             self.send_window.note_state(now, token, message.qos);
         }

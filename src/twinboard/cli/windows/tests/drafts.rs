@@ -123,7 +123,8 @@ fn a_draft_that_cannot_start_is_shown_as_text_and_stays_whole() {
 fn reset_keeps_the_draft_and_its_data_under_open() {
     for then in [&[][..], &[click("5"), Quit, start(BUILT_IN)]] {
         let mut user = with_unforwarded_ko(&[&[Reset], then].concat());
-        user.press(&["Open", "Unsaved, from *"]);
+        user.list_systems();
+        user.press(&["Unsaved, from *"]);
         user.take_all(&[Quit, start(BUILT_IN)]);
         expect_unforwarded_ko(&mut user);
     }
@@ -142,9 +143,11 @@ fn a_reset_that_is_undone_and_done_again_keeps_one_draft() {
 #[test]
 fn each_of_two_drafts_has_its_own_data() {
     let mut user = with_unforwarded_ko(&[Reset, EditRule, click("3")]);
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     expect_unforwarded_ko(&mut user);
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     assert!(user.lab().view().design.rule.has_qos_1);
     assert_eq!(user.failed_sensors(), "3");
 }
@@ -191,8 +194,8 @@ fn the_undo_of_a_reset_has_its_data_even_if_that_could_not_be_copied() {
 fn drafts_with_the_same_edit_are_one_row_under_open() {
     let steps = [start(BUILT_IN), EditRule, Reset, Step::SwitchSession, Reset, EditRule, Reset];
     let mut user = play(&steps);
-    let app = &mut user.lab().app;
-    app.click("Open");
+    user.list_systems();
+    let app = &user.lab().app;
     let rows = app.names().into_iter().filter(|name| name.starts_with("Discard Unsaved"));
     assert_eq!(rows.count(), 2, "{:?}", app.names());
 }

@@ -95,6 +95,11 @@ fn only_an_engine_that_was_chosen_in_the_windows_stays() {
     assert_eq!(start_again(&mut user, &["--engine=native"]), native);
     assert_eq!(start_again(&mut user, &[]), rumqttd);
 
+    user.quit();
+    user.start(["counting"]);
+    user.press(&["Lessons", "Step 1 of the plan*"]);
+    assert_eq!((user.lab().view().engine, user.failed_sensors()), rumqttd);
+
     user.take(&SaveAs(MINE));
     let saved = user.path(MINE);
     assert_eq!(start_again(&mut user, &[saved.to_str().expect("a path")]), rumqttd);
@@ -147,7 +152,8 @@ fn a_declined_draft_stays_under_open() {
     user.take_all(&[Quit, start(LAB)]);
     assert!(!user.lab().app.shows_part("Continue"));
     user.take_all(&[click("3"), AddBoard, Quit, start(LAB)]);
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     let design = user.lab().view().design;
     assert!(design.rule.has_qos_1 && design.added.is_empty());
     assert_eq!(user.failed_sensors(), "2");
@@ -157,7 +163,8 @@ fn a_declined_draft_stays_under_open() {
 fn a_draft_that_is_opened_from_another_system_has_the_data_of_its_own() {
     let edit = [New(LAB), start(LAB), click("2"), EditRule, TypeMistake, Quit, start(BUILT_IN)];
     let mut user = play(&edit);
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     assert!(user.lab().view().has_typed_mistake);
     user.take_all(&[click("3"), Undo, Save, Quit, start(LAB)]);
     assert!(user.lab().view().design.rule.has_qos_1);
@@ -174,7 +181,8 @@ fn each_new_system_has_data_of_its_own_until_it_is_saved() {
     assert_eq!(user.failed_sensors(), "");
     user.take_all(&[SaveAs(LAB), Quit]);
     user.start(["new-system"]);
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     user.take_all(&[SaveAs(MINE), Quit, start(MINE)]);
     assert_eq!(user.failed_sensors(), "sensor1");
     assert_eq!(subfolders(&user.data_root().path).len(), 2, "only the saved systems have data");

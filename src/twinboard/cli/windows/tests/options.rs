@@ -28,7 +28,7 @@ fn one_window_stays_in_simulated_time_and_back() {
 #[test]
 fn the_dual_board_opens_with_the_hint_for_the_chosen_step_of_the_plan() {
     let mut user = User::new();
-    for (step, hint) in [(4, "To see what \"Retain\" saves"), (1, "Click a sensor")] {
+    for (step, hint) in [(5, "To see what \"Retain\" saves"), (1, "Click a sensor")] {
         user.start(["counting"]);
         user.press(&["Lessons", &format!("Step {step} of the plan*")]);
         user.lab().app.expect(&[hint]);

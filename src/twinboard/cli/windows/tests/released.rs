@@ -134,6 +134,7 @@ fn the_drafts_of_e1b8269a_are_offered_and_keep_their_states() {
     user.take_all(&[start(BUILT_IN), super::examples::click("5"), Quit, start(BUILT_IN), Continue]);
     assert!(user.lab().view().design.rule.has_qos_1);
     assert_eq!(user.failed_sensors(), "2");
-    user.press(&["Open", "Unsaved, from *"]);
+    user.list_systems();
+    user.press(&["Unsaved, from *"]);
     assert_eq!(user.failed_sensors(), "sensor1");
 }

@@ -241,7 +241,9 @@ impl User {
     fn wait(&mut self) {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
-        let arguments = next_arguments(next, &lab.running.keeper.choose(next));
+        let keeper = &lab.running.keeper;
+        keeper.root.note_choice(next);
+        let arguments = next_arguments(next, &keeper.engines_for(next), Some(&keeper.root));
         self.variables = next_variables(next).into();
         self.quit();
         self.start(arguments);

@@ -29,10 +29,10 @@ pub(crate) struct SensorFace<'a> {
     pub accuracy: &'a Accuracy,
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
-    /// Whether its program has had a later change. That ends the note "was queued".
+    /// Whether its program has done something since. That ends the notes "restored" and "was queued".
     pub is_before_last_change: bool,
     pub sizes: Sizes,
-    /// A tile in a program's window has large, centred texts. One on the map has none of its own.
+    /// The sizes of large, centred texts, as in a program's window. A small tile has none of its own.
     pub text_sizes: Option<TextSizes>,
 }
 
@@ -182,11 +182,7 @@ impl SensorFace<'_> {
 
     /// Where a broker had kept the message with the state, if it had.
     fn kept(&self) -> Option<Kept> {
-        self.sensor
-            .message
-            .as_ref()?
-            .kept
-            .filter(|kept| *kept != Kept::Session || !self.is_before_last_change)
+        self.sensor.message.as_ref()?.kept.filter(|_| !self.is_before_last_change)
     }
 
     /// The note below the state: what is wrong with it, or else where it comes from. A state that
@@ -213,7 +209,9 @@ impl SensorFace<'_> {
         match (self.sensor.origin?.0, self.kept()) {
             (_, Some(Kept::Session)) => note(&["was queued", "queued"], false),
             (_, Some(Kept::Retained)) => note(&["restored"], false),
-            (Origin::Restored, None) if self.sensor.of.is_none() => note(&["restored"], false),
+            (Origin::Restored, None) if self.sensor.of.is_none() && !self.is_before_last_change => {
+                note(&["restored"], false)
+            }
             (Origin::Clicked, None) => note(&["clicked"], false),
             (Origin::Assumed, None) => note(&["default"], false),
             (Origin::Live | Origin::Measured | Origin::Restored, None) => None,
@@ -221,11 +219,13 @@ impl SensorFace<'_> {
     }
 }
 
-/// Whether another sensor of the program has changed after this one.
+/// Whether another sensor of the program has changed after this one, or a later message has confirmed it.
 pub(crate) fn is_before_last_change(program: &ProgramState, sensor: &SensorState) -> bool {
     let changed_at = |sensor: &SensorState| sensor.origin.map(|(_, at)| at);
     let mut all = program.own_sensors.iter().chain(&program.remote_sensors);
-    all.any(|other| changed_at(other) > changed_at(sensor))
+    let confirmed_at =
+        program.last_received.as_ref().filter(|_| sensor.of.is_some()).map(|(at, _)| *at);
+    confirmed_at > changed_at(sensor) || all.any(|other| changed_at(other) > changed_at(sensor))
 }
 
 /// The last line of a tile.

@@ -24,6 +24,8 @@ const SQUARE_CORNER: f32 = 2.0;
 const LINE: f32 = 1.2;
 /// The least space between a tile's state and its note, in points.
 const GAP: f32 = 2.0;
+/// The width of "OK" with its symbol, in font sizes.
+const STATE_WIDTH: f32 = 2.48;
 
 /// The font sizes that all tiles of a program's window share.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -39,6 +41,12 @@ impl TextSizes {
     pub(crate) fn new(state: f32, has_notes: bool, sizes: Sizes) -> Self {
         let part = |part: f32| (state * part).max(sizes.small);
         Self { name: part(0.36), state, note: has_notes.then(|| part(0.28)) }
+    }
+
+    /// The largest sizes with which "OK" and its symbol fit into a tile of this width.
+    pub(crate) fn for_width(width: f32, has_notes: bool, sizes: Sizes) -> Self {
+        let state = (width - 2.0 * space::XS - GAP) / STATE_WIDTH;
+        Self::new((state * 2.0).floor() / 2.0, has_notes, sizes)
     }
 
     /// The height that a tile needs for its texts. Only a tile with a note can be a button.

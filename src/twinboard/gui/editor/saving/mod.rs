@@ -342,12 +342,7 @@ impl Saving {
         }
         files.source.folder.home = chosen.home;
         if chosen.files != files.source.folder.files {
-            let what = if dialog.is_about_machines {
-                "Added the settings for the real machines"
-            } else {
-                "Wrote the engine into the scenario"
-            };
-            files.change(what, outbox, |folder| {
+            files.change("Added the settings with which it was saved", outbox, |folder| {
                 folder.files = chosen.files;
                 Ok(())
             })?;

@@ -32,7 +32,7 @@ impl ChangedSwitch {
         for (bridge, old) in before.iter().filter(|rule| !after.contains(rule)) {
             let mut new_rules = after.iter().filter(|rule| !before.contains(rule));
             if let Some((_, new)) =
-                new_rules.find(|(name, new)| name == bridge && has_same_topics(old, new))
+                new_rules.find(|(name, new)| name == bridge && old.has_same_topics(new))
             {
                 changed.push(Self::OfRule {
                     bridge: bridge.clone(),
@@ -88,10 +88,4 @@ fn rules(system: &System) -> Vec<(String, BridgeRule)> {
         all.extend(bridge.rules.iter().map(|rule| (bridge.name.clone(), rule.clone())));
     }
     all
-}
-
-fn has_same_topics(one: &BridgeRule, other: &BridgeRule) -> bool {
-    one.pattern() == other.pattern()
-        && one.local_prefix() == other.local_prefix()
-        && one.remote_prefix() == other.remote_prefix()
 }

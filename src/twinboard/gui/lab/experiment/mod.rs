@@ -17,9 +17,9 @@ use twinboard_messaging::mqtt::QoS;
 use twinboard_messaging::program::{SensorName, SensorState};
 
 use self::changed_switch::ChangedSwitch;
-use super::Lab;
 use super::notice::Notice;
 use super::notice_line::Action as NoticeAction;
+use super::{FrameContext, Lab};
 use crate::gui::context::view::ViewContext;
 use crate::gui::dialogs::why_restore::WhyRestore;
 use crate::gui::map::Request;
@@ -36,6 +36,8 @@ pub(super) struct Experiments {
     pub current: Option<Experiment>,
     /// The switches that the user has turned off so far.
     pub tried: Vec<NodeSwitch>,
+    /// After a change of a rule: how many requests the windows had sent then, until they send another.
+    sent_at_rule: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -66,11 +68,19 @@ enum Step {
 
 impl Lab {
     /// Follows the switches and the present experiment. Call it in each frame.
-    pub(super) fn follow_experiment(&mut self, cx: &ViewContext) {
+    pub(super) fn follow_experiment(&mut self, FrameContext { cx, outbox, .. }: FrameContext<'_>) {
         let before = self.experiments.before.replace(Arc::clone(cx.snapshot()));
+        // A changed rule restarts its broker. What a client misses meanwhile is told until the next click.
+        if self.experiments.sent_at_rule.take_if(|sent| *sent != outbox.sent()).is_some()
+            && let Some(before) = &before
+        {
+            self.line.dismissed_account.dismiss(before);
+        }
         if let Some(before) = before.filter(|it| !Arc::ptr_eq(&it.system, &cx.system)) {
             let switched = ChangedSwitch::all(&before.system, &cx.system);
-            if !switched.is_empty() || has_other_rules(&before.system, &cx.system) {
+            let has_other_rules = has_other_rules(&before.system, &cx.system);
+            self.experiments.sent_at_rule = has_other_rules.then(|| outbox.sent());
+            if !switched.is_empty() || has_other_rules {
                 self.line.known_losses.close_all(&before);
                 self.line.dismissed_account.dismiss(&before);
                 self.fates.close_delivered();
@@ -264,22 +274,21 @@ fn bridge_to_copy(cx: &ViewContext, owner: &ProgramView) -> Option<CableName> {
 }
 
 /// The steps after which a program has a state that a failure would lose. Without a `bridge` to a
-/// copy, `is_at_risk` says whether it has one already.
+/// copy, `has_changed` says whether it has one already.
 fn put_at_risk(
     cx: &ViewContext,
     owner: &ProgramView,
     bridge: Option<&CableName>,
-    mut is_at_risk: bool,
+    has_changed: bool,
 ) -> Option<Vec<Step>> {
-    let mut steps = Vec::new();
-    if let Some(bridge) = bridge {
-        let is_cut = cut_cables(cx).any(|cable| cable == *bridge);
-        if !is_cut {
-            steps.push(Step::Cut(bridge.clone()));
-        }
-        let mut wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
-        is_at_risk = is_cut && wrong.any(|tile| tile.is_of(owner, &tile.truth.name));
-    }
+    let uncut = bridge.filter(|bridge| cut_cables(cx).all(|cable| cable != **bridge));
+    let mut steps = Vec::from_iter(uncut.cloned().map(Step::Cut));
+    let mut wrong = cx.tiles().iter().filter(|tile| tile.is_wrong());
+    let is_at_risk = if bridge.is_some() {
+        uncut.is_none() && wrong.any(|tile| tile.is_of(owner, &tile.truth.name))
+    } else {
+        has_changed
+    };
     if !is_at_risk || !owner.run.is_alive() {
         steps.push(click(owner, false)?);
     }

@@ -9,8 +9,9 @@
 //! ```
 //!
 //! This file places the cards. `wire` draws the *lane* between a program and its broker, and
-//! `node/in_diagram.rs` the cards of the nodes.
+//! `node/in_diagram.rs` the cards of the nodes. If *A+* leaves too little width, `upright` places them.
 
+mod upright;
 mod wire;
 
 use egui::{Rangef, Rect, Ui, pos2, vec2};
@@ -81,6 +82,9 @@ pub(super) fn places(
         }
         smallest = Some(places);
     }
+    if smallest.is_none() && conditions.is_enlarged {
+        return upright::places(ui, cards, conditions, is_swapped);
+    }
     smallest
 }
 
@@ -124,21 +128,30 @@ fn lay_out(ui: &Ui, cards: &Cards, look: Look, width: f32, is_swapped: bool) -> 
     }
     let boards =
         sides.map(|(first, last, ..)| Rect::from_x_y_ranges(x[first].min..=x[last].max, row));
-    let columns = Columns {
-        left: boards[left].left(),
-        width: boards[left].width(),
-        step: (boards[right].left() - boards[left].left()) / 2.0,
-    };
-    Some(Places {
+    Some(in_one_row(look, boards, nodes, cables, x[6].span()))
+}
+
+/// The places of two boards side by side, which are `gap` away from the cables between them.
+fn in_one_row(
+    look: Look,
+    boards: [Rect; 2],
+    nodes: Vec<Vec<Rect>>,
+    cables: Vec<Rect>,
+    gap: f32,
+) -> Places {
+    let [left, right] =
+        if boards[0].left() < boards[1].left() { boards } else { [boards[1], boards[0]] };
+    let step = (right.left() - left.left()) / 2.0;
+    Places {
         look,
         boards: boards.to_vec(),
         nodes,
         cables,
-        rows: vec![row],
-        gap: vec2(x[6].span(), space::S),
-        height: row.max + EDGE,
-        columns,
-    })
+        rows: vec![left.y_range()],
+        gap: vec2(gap, space::S),
+        height: left.bottom() + left.top(),
+        columns: Columns { left: left.left(), width: left.width(), step },
+    }
 }
 
 /// Shares `width` among columns with these least and comfortable widths, and centres them.
@@ -183,8 +196,11 @@ pub(super) fn program_height(ui: &Ui, node: &NodeCard, look: Look, width: f32, l
     node.program_height(ui, look, width).max(node.wire.height(ui, look, lane.width()))
 }
 
-/// The room between a broker and one of its programs.
+/// The room between a broker and one of its programs, which is beside it or above it.
 pub(super) fn lane(broker: Rect, program: Rect) -> Rect {
+    if broker.x_range().contains(program.center().x) {
+        return Rect::from_x_y_ranges(program.x_range(), program.bottom()..=broker.top());
+    }
     let x = broker.right().min(program.right())..=broker.left().max(program.left());
     Rect::from_x_y_ranges(x, program.y_range())
 }
@@ -192,7 +208,7 @@ pub(super) fn lane(broker: Rect, program: Rect) -> Rect {
 /// Shows the nodes of a board and the wires between them, from left to right.
 pub(super) fn show_nodes(canvas: &mut Canvas<'_>, nodes: &[NodeCard], places: &[Rect]) {
     let broker = places[0];
-    let is_broker_first = broker.left() < places[1].left();
+    let is_broker_first = broker.right() < places[1].left();
     if is_broker_first {
         nodes[0].show_broker(canvas, broker);
     }
@@ -234,6 +250,9 @@ pub(super) fn routes(ui: &Ui, cards: &Cards, places: &Places) -> Routes {
 
 /// What a label must not cover. It may stand on a board, below its programs.
 pub(super) fn filled_places(places: &Places) -> Vec<Rect> {
+    if places.look.is_upright {
+        return places.cards().collect();
+    }
     let mut filled = places.cables.clone();
     for (board, nodes) in places.boards.iter().zip(&places.nodes) {
         let below_programs = nodes[nodes.len() - 1].bottom();

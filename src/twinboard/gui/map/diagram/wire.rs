@@ -4,7 +4,9 @@
 use std::sync::Arc;
 
 use egui::text::LayoutJob;
-use egui::{Align, Color32, Galley, Rect, Sense, Stroke, StrokeKind, TextFormat, Ui, pos2, vec2};
+use egui::{
+    Align, Color32, Galley, Pos2, Rect, Sense, Stroke, StrokeKind, TextFormat, Ui, Vec2, pos2, vec2,
+};
 use twinboard_configuration::system::CableName;
 use twinboard_execution::world::snapshot::ProgramView;
 use twinboard_messaging::program::fence::is_fence;
@@ -16,6 +18,7 @@ use crate::gui::map::canvas::Canvas;
 use crate::gui::map::look::Look;
 use crate::gui::map::node::NodeCard;
 use crate::gui::map::routes::Route;
+use crate::gui::style::text::times;
 use crate::gui::style::tokens::{radius, space};
 use crate::gui::widgets::symbol;
 
@@ -23,6 +26,10 @@ use crate::gui::widgets::symbol;
 const MAX_TOPICS: usize = 3;
 /// The height of an arrow below its topics, with the distance to the next ones; in points.
 const ARROW_HEIGHT: f32 = 9.0;
+/// The width of an upright arrow, which has its topics at its right; in points.
+const ARROW_WIDTH: f32 = 9.0;
+/// The least width of such an arrow with its topics, in points.
+const MIN_UPRIGHT_WIDTH: f32 = 69.0;
 
 /// What the diagram shows of a program's connection.
 #[derive(Debug, Default)]
@@ -45,8 +52,9 @@ enum Use {
 struct Arrow {
     purpose: Use,
     topics: Arc<Galley>,
-    /// Of its line, counted from the top of the first arrow's topics.
-    y: f32,
+    topics_at: Pos2,
+    /// Its end at the program, and that at the broker.
+    ends: [Pos2; 2],
 }
 
 impl Wire {
@@ -91,43 +99,72 @@ impl Wire {
         if uses.is_empty() { "its topics are not known".to_owned() } else { uses.join("; ") }
     }
 
-    /// The arrows in a lane of this width, and their height in all.
-    fn arrows(&self, ui: &Ui, look: Look, width: f32) -> (Vec<Arrow>, f32) {
-        let mut height = 0.0;
-        let arrows = self.uses.iter().map(|(purpose, topics)| {
+    /// The topics of each arrow, in a lane of this width.
+    fn labels(&self, ui: &Ui, look: Look, mut width: f32) -> Vec<Arc<Galley>> {
+        let labels = self.uses.iter().enumerate().map(|(index, (purpose, topics))| {
             let mut lines = topics.clone();
             if lines.len() > MAX_TOPICS {
                 lines.truncate(MAX_TOPICS - 1);
                 lines.push(counted(topics.len() - lines.len(), "more topic"));
             }
             if *purpose == Use::Restore {
-                lines.insert(0, "restores from".to_owned());
+                let is_crowded = look.is_upright && index > 1;
+                lines.insert(0, if is_crowded { "restores" } else { "restores from" }.to_owned());
             }
             let format = TextFormat::simple(look.sizes.small_font(), Color32::PLACEHOLDER);
             let mut job = LayoutJob::single_section(lines.join("\n"), format);
-            job.halign = Align::Center;
-            job.wrap.max_width = width - space::S;
-            let topics = ui.painter().layout_job(job);
-            let y = height + topics.size().y + ARROW_HEIGHT / 2.0;
-            height = y + ARROW_HEIGHT / 2.0;
-            Arrow { purpose: *purpose, topics, y }
+            if !look.is_upright {
+                job.halign = Align::Center;
+                job.wrap.max_width = width - space::S;
+                return ui.painter().layout_job(job);
+            }
+            let for_later_ones = times(self.uses.len() - 1 - index) * MIN_UPRIGHT_WIDTH;
+            job.wrap.max_width = width + space::XS - for_later_ones - ARROW_WIDTH;
+            let label = ui.painter().layout_job(job);
+            width -= ARROW_WIDTH + label.size().x;
+            label
         });
-        (arrows.collect(), height)
+        labels.collect()
     }
 
+    /// The height that a lane of this width needs.
     pub(super) fn height(&self, ui: &Ui, look: Look, width: f32) -> f32 {
-        self.arrows(ui, look, width).1 + 2.0 * space::S
+        let heights = self.labels(ui, look, width).into_iter().map(|label| label.size().y);
+        if look.is_upright {
+            return heights.fold(space::XL, f32::max) + 2.0;
+        }
+        heights.map(|height| height + ARROW_HEIGHT).sum::<f32>() + 2.0 * space::S
+    }
+
+    /// The arrows in the middle of a lane: one below the other, or side by side if they are upright.
+    fn arrows(&self, ui: &Ui, look: Look, lane: Rect, is_broker_left: bool) -> Vec<Arrow> {
+        let labels = self.labels(ui, look, lane.width());
+        let size = |label: &Galley| label.size() + vec2(ARROW_WIDTH, ARROW_HEIGHT);
+        let all = labels.iter().fold(Vec2::ZERO, |sum, label| sum + size(label));
+        let gap = ((lane.width() - all.x) / times(labels.len() + 1)).max(0.0);
+        let mut next = pos2(lane.left() + gap, lane.center().y - all.y / 2.0);
+        let arrows = self.uses.iter().zip(labels).map(|((purpose, _), topics)| {
+            let start = next;
+            next += size(&topics) + vec2(gap, 0.0);
+            let (topics_at, through) = if look.is_upright {
+                let top = lane.center().y - topics.size().y / 2.0;
+                (pos2(start.x + ARROW_WIDTH, top), pos2(start.x + ARROW_WIDTH / 2.0, top))
+            } else {
+                (pos2(lane.center().x, start.y), pos2(start.x, next.y - ARROW_HEIGHT / 2.0))
+            };
+            let ends = ends(look, lane, through, is_broker_left);
+            Arrow { purpose: *purpose, topics, topics_at, ends }
+        });
+        arrows.collect()
     }
 
     /// Packets move along the first arrow of their direction.
     pub(super) fn route(&self, ui: &Ui, look: Look, lane: Rect, is_broker_left: bool) -> Route {
-        let (arrows, height) = self.arrows(ui, look, lane.width());
+        let arrows = self.arrows(ui, look, lane, is_broker_left);
         let points = |to_broker: bool| {
             let mut fitting = arrows.iter().filter(|it| (it.purpose == Use::Publish) == to_broker);
             let arrow = fitting.next().or(arrows.first());
-            let y = lane.center().y + arrow.map_or(0.0, |arrow| arrow.y - height / 2.0);
-            let [program, broker] = ends(lane, is_broker_left);
-            vec![pos2(program, y), pos2(broker, y)]
+            arrow.map_or(ends(look, lane, lane.center(), is_broker_left), |it| it.ends).to_vec()
         };
         Route::of(points(true)).with_way_back(points(false))
     }
@@ -141,17 +178,16 @@ impl Wire {
     ) {
         let Canvas { ui, look, palette, .. } = *canvas;
         let painter = ui.painter();
-        let (arrows, height) = self.arrows(ui, look, lane.width());
-        let [program, broker] = ends(lane, is_broker_left);
+        let arrows = self.arrows(ui, look, lane, is_broker_left);
+        let plain_line = ends(look, lane, lane.center(), is_broker_left);
         // A client from outside has no cable of its own, and its topics are in its details.
         if !matches!(node.part, Selection::Node(_)) {
-            painter.hline(lane.x_range(), lane.center().y, (1.5, palette.weak));
+            painter.line_segment(plain_line, (1.5, palette.weak));
             return;
         }
-        let band = Rect::from_center_size(
-            lane.center(),
-            vec2(lane.width(), height.max(space::L) + space::S),
-        );
+        let needed = (self.height(ui, look, lane.width()) - space::S).max(space::L + space::S);
+        let height = if look.is_upright { lane.height() } else { needed };
+        let band = Rect::from_center_size(lane.center(), vec2(lane.width(), height));
         let part = Selection::Cable(CableName::new(node.id.as_str()));
         let name = format!("the connection of {}", node.name);
         let description = self.description();
@@ -169,23 +205,26 @@ impl Wire {
             (false, false) => palette.field_edge,
         };
         if arrows.is_empty() {
-            painter.hline(lane.x_range(), lane.center().y, (1.5, colour));
+            painter.line_segment(plain_line, (1.5, colour));
         }
-        for Arrow { purpose, topics, y } in arrows {
-            let y = lane.center().y - height / 2.0 + y;
-            let top = y - ARROW_HEIGHT / 2.0 - topics.size().y;
+        for Arrow { purpose, topics, topics_at, ends: [program, broker] } in arrows {
             let is_restore = purpose == Use::Restore;
             let text_colour = if is_restore { palette.weak } else { palette.text };
-            painter.galley(pos2(lane.center().x, top), topics, text_colour);
+            painter.galley(topics_at, topics, text_colour);
             let (from, to) =
                 if purpose == Use::Publish { (program, broker) } else { (broker, program) };
             let stroke = Stroke::new(if is_restore { 1.5 } else { 2.0 }, colour);
-            symbol::arrow(painter, pos2(from, y), pos2(to, y), stroke, is_restore || self.is_cut);
+            symbol::arrow(painter, from, to, stroke, is_restore || self.is_cut);
         }
     }
 }
 
-/// The edge of the lane at the program, and that at the broker.
-fn ends(lane: Rect, is_broker_left: bool) -> [f32; 2] {
-    if is_broker_left { [lane.right(), lane.left()] } else { [lane.left(), lane.right()] }
+/// The ends of the line across the lane that passes `through` a point: at the program, and at the broker.
+fn ends(look: Look, lane: Rect, through: Pos2, is_broker_left: bool) -> [Pos2; 2] {
+    if look.is_upright {
+        return [lane.top(), lane.bottom()].map(|y| pos2(through.x, y));
+    }
+    let edges =
+        if is_broker_left { [lane.right(), lane.left()] } else { [lane.left(), lane.right()] };
+    edges.map(|x| pos2(x, through.y))
 }

@@ -15,14 +15,14 @@ use crate::gui::style::tokens::space;
 use crate::gui::texts::event_text::{self, Level};
 
 /// A broker has room for the states of at least this many topics.
-const RETAINED_TOPICS: usize = 2;
+pub(super) const RETAINED_TOPICS: usize = 2;
 /// A program with more sensors than this gets a wide card.
 const FEW_SENSORS: usize = 3;
 /// The width of a card with all switches of a program in one row, in font sizes.
 const SWITCHES_WIDTH: f32 = 21.0;
 
 /// The height of a line with a state or a caption.
-fn small_line(look: Look) -> f32 {
+pub(super) fn small_line(look: Look) -> f32 {
     (look.sizes.small * 1.45).round()
 }
 
@@ -99,6 +99,9 @@ impl NodeCard {
 
     pub(in crate::gui::map) fn show_program(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let look = canvas.look;
+        if look.is_upright {
+            return self.show_upright_program(canvas, rect);
+        }
         let mut room = self.show_top(canvas, rect);
         room.min.y = self.show_sensors(canvas, room);
         for line in &self.lines {
@@ -111,17 +114,14 @@ impl NodeCard {
 
     pub(in crate::gui::map) fn show_broker(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let Canvas { look, palette, .. } = *canvas;
+        if look.is_upright {
+            return self.show_upright_broker(canvas, rect);
+        }
         let room = self.show_top(canvas, rect);
         let (room, foot) =
             room.split_top_bottom_at_y(room.bottom() - look.sizes.target - space::XS);
         let (mut room, queue) = room.split_top_bottom_at_y(room.bottom() - look.sizes.line());
-        if let Some(texts) = self.holdings.as_ref().and_then(|holdings| holdings.after_end.as_ref())
-        {
-            let words = texts.first().cloned().unwrap_or_default();
-            let painter = canvas.ui.painter();
-            let galley = painter.layout(words, look.sizes.small_font(), palette.weak, room.width());
-            painter.galley(room.min, galley, palette.weak);
-        } else {
+        if !self.show_end(canvas, room) {
             let caption = take_top(&mut room, small_line(look));
             let height = RetainedTopic::height(look);
             let shown = &self.retained[..how_many(room.height(), height).min(self.retained.len())];
@@ -138,8 +138,21 @@ impl NodeCard {
         self.show_switches(canvas, foot.with_min_y(foot.top() + space::XS), "");
     }
 
+    /// If the broker has ended, says so in `room`, in place of what it retains. Returns whether it has.
+    pub(super) fn show_end(&self, canvas: &Canvas<'_>, room: Rect) -> bool {
+        let Canvas { ui, look, palette, .. } = *canvas;
+        let Some(texts) = self.holdings.as_ref().and_then(|it| it.after_end.as_ref()) else {
+            return false;
+        };
+        let words = texts.first().cloned().unwrap_or_default();
+        let galley =
+            ui.painter().layout(words, look.sizes.small_font(), palette.weak, room.width());
+        ui.painter().galley(room.min, galley, palette.weak);
+        true
+    }
+
     /// The caption above the retained states, in ever fewer words. It counts the messages that are not `shown`.
-    fn retained_captions(&self, shown: &[RetainedTopic]) -> Vec<String> {
+    pub(super) fn retained_captions(&self, shown: &[RetainedTopic]) -> Vec<String> {
         let Some(holdings) = &self.holdings else {
             return ["Retained, as last seen", "Last seen"].map(str::to_owned).to_vec();
         };

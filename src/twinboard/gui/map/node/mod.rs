@@ -7,6 +7,7 @@ mod retained;
 mod settings;
 mod switches;
 mod tiles;
+mod upright;
 
 use std::time::Duration;
 

@@ -109,7 +109,9 @@ impl NodeCard {
     }
 
     fn shows_chips(&self, look: Look) -> bool {
-        self.holdings.is_some() && look.detail >= Detail::Brief
+        let has_states =
+            look.is_diagram || self.lines.iter().any(|it| matches!(it, Line::Retained(_)));
+        self.holdings.is_some() && look.detail >= Detail::Brief && !has_states
     }
 
     /// Whether it has the line for a broker's chips and its switch.
@@ -198,7 +200,7 @@ impl NodeCard {
     }
 
     /// The icon and the title, and at the right edge the state and a button.
-    fn show_head(&self, canvas: &Canvas<'_>, head: Rect) {
+    pub(super) fn show_head(&self, canvas: &Canvas<'_>, head: Rect) {
         let Canvas { look, palette, .. } = *canvas;
         let (state, level) = self.shown_state();
         let mut room = self.show_buttons(canvas, head);

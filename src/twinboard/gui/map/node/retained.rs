@@ -1,5 +1,5 @@
-//! The states in a broker's retained messages, as the programs would read them. The diagram shows
-//! them, so that one sees the two brokers disagree.
+//! The states in a broker's retained messages, as the programs would read them. The diagram and a
+//! lesson with settings show them, so that one sees the two brokers disagree.
 
 use egui::{Rect, vec2};
 use lucide_icons::Icon;
@@ -101,8 +101,14 @@ impl RetainedTopic {
         format!("{broker} {verb} on {topic}: {what}")
     }
 
-    /// Shows the topic, and its states below it. `broker` is the broker's name.
-    pub(super) fn show(&self, canvas: &Canvas<'_>, id: egui::Id, broker: &str, mut room: Rect) {
+    /// Shows the topic, and its states below it, or beside it in a single line. `broker` is the broker's name.
+    pub(in crate::gui::map) fn show(
+        &self,
+        canvas: &Canvas<'_>,
+        id: egui::Id,
+        broker: &str,
+        mut room: Rect,
+    ) {
         let Canvas { look, palette, .. } = *canvas;
         let description = self.description(broker);
         controls::name_painted(canvas.ui, id, room, &description).on_hover_text(description);
@@ -113,10 +119,15 @@ impl RetainedTopic {
         };
         let topic = visible(&self.topic);
         let end = topic.rsplit_once('/').map(|(_, last)| format!("…/{last}"));
-        let fitting = end.filter(|_| canvas.chip_width(&topic) > room.width()).unwrap_or(topic);
-        canvas.chip(take_top(&mut room, look.sizes.line()), Icon::Pin, &fitting, tint);
-        room.min.y += GAP;
-        let row = take_top(&mut room, look.sizes.line() - 1.0);
+        let (for_topic, row) = if room.height() < 2.0 * look.sizes.line() {
+            room.shrink2(vec2(0.0, GAP / 2.0)).split_left_right_at_fraction(0.52)
+        } else {
+            let for_topic = take_top(&mut room, look.sizes.line());
+            room.min.y += GAP;
+            (for_topic, take_top(&mut room, look.sizes.line() - 1.0))
+        };
+        let is_long = canvas.chip_width(&topic) > for_topic.width();
+        canvas.chip(for_topic, Icon::Pin, &end.filter(|_| is_long).unwrap_or(topic), tint);
         let words = match &self.states {
             RetainedStates::Known(states) => return show_states(canvas, states, row),
             RetainedStates::Nothing => "no message",

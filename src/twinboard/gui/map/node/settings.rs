@@ -1,5 +1,6 @@
 //! Adds the settings of a node to its card, as badges. A lesson has these in place of switches,
-//! because its learner must read them on any screen, and must not change them.
+//! because its learner must read them on any screen, and must not change them. A broker of the dual
+//! board also gets its retained states, which show what the settings do.
 
 use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::system::{Node, Role, System};
@@ -18,6 +19,7 @@ impl NodeCard {
             return;
         }
         self.lines.retain(|line| !matches!(line, Line::Session(_)));
+        self.lines.extend(self.retained.drain(..).map(Line::Retained));
         self.lines.push(Line::Settings(badges));
         if let Some(topic) = trusted_copy(node) {
             let texts = [format!("Trusts {}", visible(topic)), "Trusts a copy".to_owned()];

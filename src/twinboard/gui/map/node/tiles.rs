@@ -4,7 +4,7 @@ use egui::{Rect, pos2, vec2};
 use twinboard_configuration::system::Command;
 
 use super::{NodeCard, ShownSensor};
-use crate::gui::boards::sensor::SensorFace;
+use crate::gui::boards::sensor::{SensorFace, TextSizes};
 use crate::gui::map::canvas::{Canvas, take_top};
 use crate::gui::map::look::{Detail, Look};
 use crate::gui::style::text::{how_many, times};
@@ -60,13 +60,19 @@ impl NodeCard {
             one.top().total_cmp(&other.top()).then(one.left().total_cmp(&other.left()))
         });
         for (sensor, place) in &tiles {
-            self.show_sensor(canvas, sensor, *place);
+            self.show_sensor(canvas, sensor, *place, None);
         }
         tiles.last().map_or(room.top(), |(_, last)| last.bottom())
     }
 
     /// A click is the same as in the program's own window. If the program does not run, it selects the program.
-    fn show_sensor(&self, canvas: &mut Canvas<'_>, shown: &ShownSensor, rect: Rect) {
+    pub(super) fn show_sensor(
+        &self,
+        canvas: &mut Canvas<'_>,
+        shown: &ShownSensor,
+        rect: Rect,
+        text_sizes: Option<TextSizes>,
+    ) {
         let ShownSensor { state: sensor, old_since, accuracy, is_before_last_change } = shown;
         let face = SensorFace {
             sensor,
@@ -76,7 +82,7 @@ impl NodeCard {
             runs: self.runs,
             is_before_last_change: *is_before_last_change,
             sizes: canvas.look.sizes,
-            text_sizes: None,
+            text_sizes,
         };
         let label = face.label_in(&self.name);
         if !face.show(canvas.ui, canvas.id(&self.part).with(&sensor.name), rect, &label).clicked() {
