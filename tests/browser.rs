@@ -14,10 +14,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use eframe::CreationContext;
-use egui_kittest::Harness;
-use egui_kittest::kittest::Queryable as _;
+use egui::accesskit::Role;
+use egui_kittest::kittest::{NodeT as _, Queryable as _};
+use egui_kittest::{Harness, Node};
 use serde_json::{Value, json};
 use twinboard::executables::{Browser, Page};
+use twinboard_configuration::conf::builtin;
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::run::timeline::Timeline;
 
@@ -26,6 +28,10 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A narrower screen is that of a phone, and is touched.
 const PHONE_WIDTH: u32 = 600;
+
+// The codes of WebDriver for two keys.
+const ENTER: &str = "\u{e007}";
+const ESCAPE: &str = "\u{e00c}";
 
 /// A program that runs until the test ends.
 struct Server {
@@ -130,7 +136,10 @@ impl Chromium {
 
     /// The same for the last of these buttons, which the others have brought up.
     fn touch_last(&self, buttons: &[&str]) {
-        let [x, y] = place(buttons, self.size);
+        self.touch_at(place(buttons, self.size));
+    }
+
+    fn touch_at(&self, [x, y]: [i32; 2]) {
         let moves = json!({ "type": "pointerMove", "duration": 0, "x": x, "y": y });
         let pause = json!({ "type": "pause", "duration": 100 });
         let (down, up) = (
@@ -143,6 +152,22 @@ impl Chromium {
             "actions": [moves, down, pause, up, pause],
         }]);
         self.ask("POST", "/actions", &json!({ "actions": actions }));
+    }
+
+    fn press(&self, key: &str) {
+        let keys = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": key }));
+        let actions = json!([{ "type": "key", "id": "keys", "actions": keys }]);
+        self.ask("POST", "/actions", &json!({ "actions": actions }));
+    }
+
+    /// Waits for some frames, and checks that the page has not panicked in them.
+    fn survives(&self, what: &str) {
+        let script = "let left = 15;
+            const next = () => left-- ? requestAnimationFrame(next) : arguments[0](
+                document.getElementById('start').hidden ? '' : document.body.innerText);
+            next();";
+        let shown = self.ask("POST", "/execute/async", &json!({ "script": script, "args": [] }));
+        assert_eq!(shown, "", "{what}");
     }
 
     fn run(&self, script: &str) -> Value {
@@ -181,8 +206,8 @@ impl Drop for Chromium {
     }
 }
 
-/// The middle of the last button in a page of this size, after clicks on the others.
-fn place(buttons: &[&str], [width, height]: [u32; 2]) -> [i32; 2] {
+/// The page of this size in this process, after clicks on these buttons.
+fn page_after(buttons: &[&str], [width, height]: [u32; 2]) -> Harness<'static, Page> {
     let browser = Browser {
         set_title: |_| {},
         announce: |_| {},
@@ -203,14 +228,30 @@ fn place(buttons: &[&str], [width, height]: [u32; 2]) -> [i32; 2] {
     // The program wanted another size for its window. A browser does not change it.
     page.set_size(size);
     page.run_steps(20);
-    let (button, before) = buttons.split_last().expect("a button");
-    for button in before {
+    for button in buttons {
         page.get_by_label(button).click();
         page.run_steps(20);
     }
-    let found = page.get_by_label_contains(button).rect().center();
+    page
+}
+
+fn middle(node: &Node<'_>) -> [i32; 2] {
+    let found = node.rect().center();
     #[expect(clippy::cast_possible_truncation, reason = "a screen has few points")]
     [found.x as i32, found.y as i32]
+}
+
+/// The middle of the last button in a page of this size, after clicks on the others.
+fn place(buttons: &[&str], size: [u32; 2]) -> [i32; 2] {
+    let (button, before) = buttons.split_last().expect("a button");
+    middle(&page_after(before, size).get_by_label_contains(button))
+}
+
+/// The name and the middle of each button that the page has after clicks on these.
+fn buttons_after(buttons: &[&str], size: [u32; 2]) -> Vec<(String, [i32; 2])> {
+    let page = page_after(buttons, size);
+    let all = page.query_all_by(|node| matches!(node.role(), Role::Button | Role::Tab));
+    all.filter_map(|node| Some((node.accesskit_node().label()?, middle(&node)))).collect()
 }
 
 const RIGHT: &str = "Dual board: The displays are up to date";
@@ -342,14 +383,55 @@ fn a_static_site_opens_lessons_and_handouts_below_a_path() {
 }
 
 #[test]
-fn open_leads_to_another_system() {
+fn no_button_of_the_header_or_the_menu_no_tab_and_no_built_in_system_panics() {
+    const SIZE: [u32; 2] = [1340, 1060];
+    const HEADER_HEIGHT: i32 = 48;
     let (_server, address, _turn) = serve();
-    let chromium = Chromium::start([1340, 1060]);
-    chromium.open(&address);
-    chromium.wait_for("/title", |title| title == RIGHT);
-    chromium.touch("Open");
-    chromium.touch_last(&["Open", "Open Cluster"]);
-    chromium.wait_for("/title", |title| title.starts_with("Cluster: "));
+    let chromium = Chromium::start(SIZE);
+    let devtools = json!({
+        "cmd": "Page.addScriptToEvaluateOnNewDocument",
+        "params": { "source": "if (location.protocol == 'http:') localStorage.clear()" },
+    });
+    chromium.ask("POST", "/goog/cdp/execute", &devtools);
+    let first = buttons_after(&[], SIZE);
+    let new_after = |button| {
+        let mut all = buttons_after(&[button], SIZE);
+        all.retain(|new| !first.contains(new));
+        all
+    };
+    // Each click gets a new page, so that it finds its button where it was.
+    let try_button = |opener: Option<&str>, (name, at): &(String, [i32; 2])| {
+        chromium.open(&address);
+        chromium.wait_for("/title", |title| title == RIGHT);
+        if let Some(opener) = opener {
+            chromium.touch_at(first.iter().find(|(name, _)| name == opener).expect(opener).1);
+            chromium.survives(opener);
+        }
+        chromium.touch_at(*at);
+        chromium.survives(name);
+        chromium.press(ESCAPE);
+        chromium.survives(name);
+    };
+
+    let tabs = ["Timeline", "Topics", "Packets", "Console", "Files"];
+    let mut direct = first.clone();
+    direct.retain(|(name, [_, y])| *y < HEADER_HEIGHT || tabs.contains(&name.as_str()));
+    let items = new_after("Menu");
+    assert!(direct.len() >= tabs.len() + 8 && items.len() >= 8, "{direct:?} {items:?}");
+    for button in &direct {
+        try_button(None, button);
+    }
+    for item in &items {
+        try_button(Some("Menu"), item);
+    }
+    let mut systems = new_after("Open");
+    systems.retain(|(name, _)| name.starts_with("Open "));
+    assert_eq!(systems.len(), builtin::NAMES.len(), "{systems:?}");
+    for system in &systems {
+        try_button(Some("Open"), system);
+        let title = format!("{}: ", system.0.trim_start_matches("Open "));
+        chromium.wait_for("/title", |shown| shown.starts_with(&title));
+    }
 }
 
 #[test]
@@ -363,10 +445,8 @@ fn a_reload_keeps_the_edits_and_the_size() {
     chromium.open(&address);
     chromium.wait_for("/title", |title| title == RIGHT);
     chromium.touch("Add board");
-    let keys = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": "\u{e007}" }));
-    let enter = json!({ "actions": [{ "type": "key", "id": "keys", "actions": keys }] });
     chromium.wait_until("return document.activeElement.tagName === 'INPUT'");
-    chromium.ask("POST", "/actions", &enter);
+    chromium.press(ENTER);
     chromium.wait_until("return localStorage.drafts?.includes('Unsaved')");
     reload();
     chromium.touch("Save run");
@@ -384,7 +464,7 @@ fn a_reload_keeps_the_edits_and_the_size() {
 }
 
 #[test]
-fn the_page_shows_how_far_it_has_loaded_and_why_it_cannot_start() {
+fn the_page_shows_how_far_it_has_loaded_and_why_it_cannot_start_or_has_crashed() {
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start([390, 844]);
     let devtools = |command: &str, parameters: Value| {
@@ -402,6 +482,14 @@ fn the_page_shows_how_far_it_has_loaded_and_why_it_cannot_start() {
         let text = chromium.run(start).to_string();
         assert!(text.contains(expected) && text.contains("Try again"), "{text}");
     };
+    // The toolkit panics without a texture for its letters.
+    let no_texture = "WebGL2RenderingContext.prototype.createTexture = () => null";
+    devtools("Page.addScriptToEvaluateOnNewDocument", json!({ "source": no_texture }));
+    chromium.open(&address);
+    chromium.wait_for("/title", |title| title == "Twinboard has crashed");
+    let text = chromium.run(start).to_string();
+    assert!(text.contains("panicked at") && text.ends_with("Reload\""), "{text}");
+
     without("fetch = async () => new Response('', { status: 404 })", "status 404");
     without("HTMLCanvasElement.prototype.getContext = () => null", "needs WebGL");
 }

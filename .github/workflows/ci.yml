@@ -55,7 +55,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
-      - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin
+      - run: rustup target add x86_64-pc-windows-msvc aarch64-apple-darwin wasm32-unknown-unknown
       - uses: actions/cache@v6
         with:
           path: |

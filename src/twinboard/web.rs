@@ -102,7 +102,21 @@ fn element<T: JsCast>(name: &str) -> Option<T> {
     document()?.get_element_by_id(name)?.dyn_into().ok()
 }
 
+/// Sends an event to the page's element `start`, which shows these details with an error.
+fn tell_page(event: &str, details: &str) {
+    if let Some(element) = element::<HtmlElement>("details") {
+        element.set_text_content(Some(details));
+    }
+    if let (Ok(event), Some(start)) = (web_sys::Event::new(event), element::<HtmlElement>("start"))
+    {
+        // This cannot fail for an event that was just made.
+        let _ = start.dispatch_event(&event);
+    }
+}
+
 fn main() {
+    // eframe adds a hook of its own, which writes to the console and then calls this one.
+    std::panic::set_hook(Box::new(|panic| tell_page("panicked", &panic.to_string())));
     let Some(canvas) = element::<HtmlCanvasElement>("lab") else { return };
     // A software renderer is faster without dithering.
     let options = WebOptions { dithering: false, ..WebOptions::default() };
@@ -112,14 +126,9 @@ fn main() {
             let page = Page::new(&creation.egui_ctx, creation.storage, &address, BROWSER)?;
             Ok(Box::new(page) as Box<dyn eframe::App>)
         };
-        let started = WebRunner::new().start(canvas, options, Box::new(open)).await;
-        if let (Err(why), Some(details)) = (&started, element::<HtmlElement>("details")) {
-            details.set_text_content(Some(&why.as_string().unwrap_or_else(|| format!("{why:?}"))));
-        }
-        let event = web_sys::Event::new(if started.is_ok() { "started" } else { "failed" });
-        if let (Ok(event), Some(start)) = (event, element::<HtmlElement>("start")) {
-            // This cannot fail for an event that was just made.
-            let _ = start.dispatch_event(&event);
+        match WebRunner::new().start(canvas, options, Box::new(open)).await {
+            Ok(()) => tell_page("started", ""),
+            Err(why) => tell_page("failed", &why.as_string().unwrap_or_else(|| format!("{why:?}"))),
         }
     });
 }

@@ -34,6 +34,10 @@ pub const MAX_ARCHIVED: usize = 4;
 /// simulated time falls behind.
 const MAX_CATCH_UP: Duration = Duration::from_millis(100);
 
+/// The note after an edit that is not a step.
+const PLAYED_AGAIN: &str =
+    "this edit changes the script, so the run was played again from its start, with the new files";
+
 /// How many turns a slice of a long jump has.
 const TURNS_PER_SLICE: usize = 100;
 
@@ -58,7 +62,8 @@ pub struct Controller {
     shared: Option<Arc<Shared>>,
     /// Why the last command failed.
     error: Option<String>,
-    /// A warning that this replay may differ from the run that was saved.
+    /// A warning that the run may differ from the one that was saved, or from the one before an edit. The
+    /// next step ends it.
     note: Option<Arc<str>>,
     marks: Marks,
     /// The result of the last *What if*: what each failure would lose.
@@ -228,6 +233,7 @@ impl Controller {
             self.timeline.play_until(now);
         }
         self.timeline.take_step(action)?;
+        self.note = None;
         self.shared = None;
         self.what_if = None;
         Ok(())
@@ -277,8 +283,9 @@ impl Controller {
         }
         let now = self.timeline.moment().at;
         self.replace(Timeline::new(system, spec)?);
-        if !is_lesson {
+        if !is_lesson && !now.is_zero() {
             self.begin_jump(now);
+            self.note = Some(PLAYED_AGAIN.into());
         }
         self.playing |= is_lesson;
         Ok(())
@@ -636,11 +643,13 @@ pub(super) mod tests {
                 controller.timeline.jump_to_time(ms(at));
                 assert!(controller.handle([command]).is_continue());
                 assert_eq!(controller.error, None);
+                controller.note.is_some()
             };
             files.set_switch("global_display", NodeSwitch::PersistentSession(false)).expect("set");
-            execute_at(0, edit(&files));
+            assert!(!execute_at(0, edit(&files)));
             files.rename_preset_sensor("card1_monitor", 1, "door").expect("renamed");
-            execute_at(renamed_at, edit(&files));
+            let is_played_again = execute_at(renamed_at, edit(&files));
+            assert_eq!(is_played_again, renamed_at == 300, "only a playing script needs a new run");
             execute_at(
                 300,
                 Command::Toggle { program: NodeName::new("card2_monitor"), sensor: 6.into() },

@@ -1,32 +1,20 @@
 //! Lets an edit be a step of a simulated run, which acts from its time on, as in real time.
 //!
-//! After most edits, a run is played again from its start, to show what the new files would have
-//! done. After a switch or a change of the sensors, an old failure would then lose what it had
-//! restored. So such an edit is a step, and so is each later one.
+//! At the very start of a run, and if it changes a script that is playing, an edit instead makes a new
+//! run, which is played up to the same time.
 
 use std::sync::Arc;
 
-use twinboard_configuration::conf::node_switch::NodeSwitch;
 use twinboard_configuration::conf::scenario::StepAction;
 use twinboard_configuration::files::folder::Folder;
-use twinboard_configuration::system::{Command, Node, Role, System};
+use twinboard_configuration::system::{Command, System};
 
 use super::Timeline;
 
 impl Timeline {
     /// Whether the change to this system is a step.
     pub(super) fn takes_as_step(&self, new: &System) -> bool {
-        if self.changes_playing_script(new) {
-            return false;
-        }
-        if self.spec.last_edit().is_some() {
-            return true;
-        }
-        let old = self.system();
-        let mut nodes = old.hosts.iter().flat_map(|host| &host.nodes);
-        nodes.any(|node| {
-            new.find(&node.name).is_some_and(|edited| differ_in_switches_or_sensors(node, edited))
-        })
+        !self.moment().at.is_zero() && !self.changes_playing_script(new)
     }
 
     /// The rest of such a script may name a sensor that is gone.
@@ -46,14 +34,4 @@ impl Timeline {
     pub(super) fn last_system(&self) -> Arc<System> {
         self.run.later_edit().map_or_else(|| Arc::clone(self.system()), |(system, _)| system)
     }
-}
-
-fn differ_in_switches_or_sensors(old: &Node, new: &Node) -> bool {
-    if let (Role::Program(old), Role::Program(new)) = (&old.role, &new.role)
-        && old.setup.facts.buttons().next().is_some()
-        && old.setup.sensors != new.setup.sensors
-    {
-        return true;
-    }
-    NodeSwitch::all_of(old) != NodeSwitch::all_of(new)
 }

@@ -20,7 +20,7 @@ use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::Command;
 use twinboard_configuration::system::run_control::RunControl;
 use twinboard_execution::run::lesson;
-use twinboard_execution::run::spec::{HOST, RunSpec};
+use twinboard_execution::run::spec::{HOST, RunSpec, RunSpecError};
 use twinboard_execution::run::timeline::{Controller, Timeline};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::request::{MAX_WAITING_REQUESTS, Request};
@@ -128,22 +128,20 @@ impl Page {
         if !link.is_empty() || stored.is_none() {
             drafts.open("");
         }
-        let (spec, error) = match (RunSpec::read(link), stored) {
-            (Ok(linked), _) => (linked, None),
-            (Err(_), Some(stored)) if link.is_empty() => (stored, None),
-            (Err(_), None) if link.is_empty() => (first()?, None),
-            (Err(why), _) => (first()?, Some(format!("this link cannot be opened: {why}"))),
+        let lessons_done: Vec<String> = storage
+            .and_then(|storage| eframe::get_value(storage, LESSONS_DONE))
+            .unwrap_or_default();
+        let open = |spec| {
+            Self::open(ctx, storage, spec, drafts.clone(), lessons_done.clone(), browser, address)
         };
-        let lessons_done = storage.and_then(|storage| eframe::get_value(storage, LESSONS_DONE));
-        let mut page = Self::open(
-            ctx,
-            storage,
-            spec,
-            drafts,
-            lessons_done.unwrap_or_default(),
-            browser,
-            address,
-        )?;
+        let (mut page, error) = if link.is_empty() {
+            (open(stored.map_or_else(first, Ok)?)?, None)
+        } else {
+            match read_link(link).and_then(open) {
+                Ok(page) => (page, None),
+                Err(why) => (open(first()?)?, Some(format!("this link cannot be opened: {why}"))),
+            }
+        };
         if plays {
             page.controller.play();
         }
@@ -185,6 +183,9 @@ impl Page {
             page: address.to_owned(),
             ..Source::new(folder, HOST)
         });
+        if lesson.is_none() {
+            app.lab.editor.set_original(drafts.original());
+        }
         if let Some(running) = running {
             app.lab.editor.set_running(&running);
         }
@@ -346,7 +347,7 @@ impl Page {
                     return None;
                 }
                 folder.map(|folder| {
-                    drafts.update(&folder, false);
+                    drafts.update(&folder, &folder);
                     RunSpec::new(folder, 0)
                 })
             }
@@ -363,9 +364,10 @@ impl Page {
             self.drafts.discard(label);
         }
         if !lab.is_teaching()
-            && let Some((folder, is_changed)) = lab.editor.folder()
+            && let Some((folder, _)) = lab.editor.folder()
+            && let Some(original) = lab.editor.files().and_then(|files| files.original())
         {
-            self.drafts.update(folder, is_changed);
+            self.drafts.update(folder, &original);
         }
     }
 
@@ -386,6 +388,16 @@ impl Page {
             Err(why) => self.app.show_error(why),
         }
     }
+}
+
+/// The run in a link. Only a program writes links, so a visitor cannot use a parser's details.
+fn read_link(link: &str) -> Result<RunSpec, String> {
+    RunSpec::read(link).map_err(|why| match why {
+        RunSpecError::Damaged(_) | RunSpecError::Invalid(_) => {
+            "it is damaged or incomplete. Copy all of it again".to_owned()
+        }
+        other => other.to_string(),
+    })
 }
 
 /// The run of a built-in scenario or lesson.
@@ -470,13 +482,24 @@ mod tests {
     use super::*;
     use crate::gui::fixtures::{self, Dropped};
 
-    /// A page in a browser that has no storage. Each helper runs 20 frames after its action.
+    /// A page in a browser. Each helper runs 20 frames after its action.
     struct TestPage {
         harness: Harness<'static, Page>,
     }
 
     impl TestPage {
         fn open(address: &str) -> Self {
+            Self::with_storage(address, None)
+        }
+
+        /// The page after a reload.
+        fn reloaded(&mut self) -> Self {
+            let mut storage = fixtures::MemoryStorage::default();
+            eframe::App::save(self.harness.state_mut(), &mut storage);
+            Self::with_storage("http://localhost/", Some(&storage))
+        }
+
+        fn with_storage(address: &str, storage: Option<&dyn Storage>) -> Self {
             let browser = Browser {
                 set_title: |_| {},
                 announce: |_| {},
@@ -494,7 +517,7 @@ mod tests {
                     sender.send(files.iter().map(text).collect()).expect("the page waits");
                 },
             };
-            let page = Page::new(&Context::default(), None, address, browser).expect("a page");
+            let page = Page::new(&Context::default(), storage, address, browser).expect("a page");
             let harness = fixtures::harness(egui::vec2(1340.0, 1060.0)).build_ui_state(
                 |ui: &mut Ui, page: &mut Page| {
                     page.tick(ui.ctx(), None);
@@ -697,11 +720,69 @@ mod tests {
 
     #[test]
     fn a_damaged_link_is_an_error_beside_the_first_scenario() {
-        let mut page = TestPage::open("http://localhost/#tb1:damaged");
-        assert!(
-            page.harness.query_all_by_label_contains("this link cannot be opened").next().is_some()
-        );
-        assert!(page.count_buttons("Click sensor 2") > 0);
+        let whole = builtin_run("counting", Mode::Simulated).expect("built in");
+        let whole = whole.to_compact_string().expect("a string");
+        for link in ["tb1:damaged", "tb1:", "tb1:%%%", "top", &whole[..whole.len() - 9]] {
+            let mut page = TestPage::open(&format!("http://localhost/#{link}"));
+            assert!(
+                page.shows("this link cannot be opened: it is damaged or incomplete. Copy"),
+                "{link}"
+            );
+            assert!(page.count_buttons("Click sensor 2") > 0);
+        }
+    }
+
+    #[test]
+    fn a_changed_rule_restarts_its_broker_now_and_the_past_stays() {
+        let mut page = TestPage::open("http://localhost/");
+        page.click("Click sensor 2 of Card 1 monitor");
+        page.click("Direction out for sensors/card1 on the map");
+        assert!(page.shows("Restarted Board 2's broker"));
+        for page in [&page.reloaded(), &page] {
+            assert!(
+                page.shows("Board 2's broker retains on sensors/card1: sensor 1 OK, sensor 2 KO")
+            );
+            assert!(
+                page.shows("Global display shows sensor 2 as KO") && !page.shows("not forwarded")
+            );
+        }
+    }
+
+    #[test]
+    fn the_mark_edited_follows_the_original_through_reloads_and_a_reset() {
+        let is_marked = |page: &TestPage| page.harness.query_by_label("edited").is_some();
+        let conf =
+            "listener 1883\nconnection link\naddress hub.example.org\ntopic sensors/card1 in\n";
+        for files in [&[][..], &[("edge.conf", conf)]] {
+            let mut page = TestPage::open("http://localhost/");
+            page.drop_files(files);
+            page = page.reloaded();
+            assert!(!is_marked(&page));
+            page.click("Direction out for sensors/card1 on the map");
+            assert!(is_marked(&page));
+            page = page.reloaded();
+            assert!(is_marked(&page), "{files:?}");
+            page.click("Reset");
+            assert!(!is_marked(&page) && !is_marked(&page.reloaded()), "{files:?}");
+        }
+    }
+
+    #[test]
+    fn what_if_leaves_the_time_as_it_was_and_a_pause_is_no_fault() {
+        let mut page = TestPage::open("http://localhost/");
+        for plays in [true, false] {
+            page.click("What if");
+            assert!(!page.harness.state().controller.is_playing());
+            page.harness.key_press(egui::Key::Escape);
+            page.harness.run_steps(20);
+            assert_eq!(page.harness.state().controller.is_playing(), plays);
+            if plays {
+                page.click("Pause the run");
+            }
+        }
+        page.click("Click sensor 2 of Card 1 monitor");
+        assert!(page.shows("not delivered yet. The run is paused.") && !page.shows("No message"));
+        assert_eq!(page.harness.state().app.lab.verdict.level, Level::Normal);
     }
 
     #[test]

@@ -41,6 +41,13 @@ impl Clock {
         format!("{}.{:03}", self.hms(at), self.to_wall_time(at).millisecond())
     }
 
+    /// Asks for a frame when a countdown with this time `left` shows its next second.
+    pub(crate) fn count_down(&self, ctx: &egui::Context, left: Duration) {
+        if self.is_real_time() && !left.is_zero() {
+            ctx.request_repaint_after(until_next_second(left));
+        }
+    }
+
     /// The time now. In simulated time, that of the snapshot.
     pub(crate) fn now(&self) -> Duration {
         self.now + self.received.map_or(Duration::ZERO, |received| received.elapsed())
@@ -59,6 +66,14 @@ impl Clock {
     fn to_wall_time(&self, at: Duration) -> OffsetDateTime {
         self.epoch + self.wall.time(at)
     }
+}
+
+/// How long the countdown shows the same number, rounded up a little, so that each second needs
+/// only one frame.
+fn until_next_second(left: Duration) -> Duration {
+    let rest = Duration::from_nanos(left.subsec_nanos().into());
+    let shown = if rest.is_zero() { Duration::from_secs(1) } else { rest };
+    shown + Duration::from_millis(5)
 }
 
 #[cfg(test)]
@@ -109,5 +124,16 @@ mod tests {
         let duration = Duration::from_secs(90);
         assert!(!clock.is_real_time());
         assert_eq!(clock.until(snapshot.now + duration), duration);
+    }
+
+    #[test]
+    fn a_countdown_needs_one_frame_per_second() {
+        let mut left = Duration::from_millis(60_300);
+        let mut frames = 0;
+        while !left.is_zero() {
+            left = left.saturating_sub(until_next_second(left));
+            frames += 1;
+        }
+        assert_eq!(frames, 61);
     }
 }

@@ -83,6 +83,12 @@ pub(crate) fn wrong_tiles<'a>(ui: &Ui, cx: &'a ViewContext) -> Vec<Tile<'a>> {
     tiles
 }
 
+/// Whether the run was paused so soon after a time that a message from then may still be on its way.
+pub(crate) fn is_paused_after(snapshot: &Snapshot, time: Duration) -> bool {
+    snapshot.run_status.as_ref().is_some_and(|run| !run.playing)
+        && snapshot.now < time + Duration::from_secs_f64(USUAL_DELAY)
+}
+
 /// Whether a condition has been true in all frames of the last `seconds`. There will be a frame when that time is over.
 pub(crate) fn lasts(ui: &Ui, id: Id, condition: bool, seconds: f64) -> bool {
     if !condition {

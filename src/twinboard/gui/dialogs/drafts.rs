@@ -21,6 +21,9 @@ struct Draft {
     label: String,
     name: String,
     files: BTreeMap<String, String>,
+    /// The files before the edits; empty if they are not known.
+    #[serde(default)]
+    original: BTreeMap<String, String>,
 }
 
 impl Drafts {
@@ -28,11 +31,13 @@ impl Drafts {
         self.all.iter().map(|draft| draft.label.clone()).collect()
     }
 
-    /// Remembers the system that is shown. Once it was changed, it is listed among the drafts, too.
-    pub(crate) fn update(&mut self, folder: &Folder, is_changed: bool) {
-        let files = folder.own_files();
+    /// Remembers the system that is shown. Once it has differed from its `original`, it is listed
+    /// among the drafts, too.
+    pub(crate) fn update(&mut self, folder: &Folder, original: &Folder) {
+        let is_changed = folder.files != original.files;
+        let (files, original) = (folder.own_files(), original.own_files());
         let old_label = match &self.shown {
-            Some(shown) if shown.files == files => return,
+            Some(shown) if shown.files == files && shown.original == original => return,
             Some(shown) => shown.label.clone(),
             None => String::new(),
         };
@@ -41,7 +46,7 @@ impl Drafts {
         let label = if was_ever_changed { label(folder, &now()) } else { String::new() };
         let is_taken = self.all.iter().any(|draft| draft.label == label);
         let label = if is_taken { format!("{label} ({})", self.all.len() + 1) } else { label };
-        let draft = Draft { label, name: folder.name.clone(), files };
+        let draft = Draft { label, name: folder.name.clone(), files, original };
         if !draft.label.is_empty() {
             self.all.insert(0, draft.clone());
         }
@@ -56,7 +61,7 @@ impl Drafts {
                 older.label == kept.label || older.files != kept.files || kept.label.is_empty()
             });
         }
-        self.update(original, false);
+        self.update(original, original);
         kept.map(|draft| draft.label).filter(|label| !label.is_empty())
     }
 
@@ -67,6 +72,12 @@ impl Drafts {
     /// Another system is shown from now on: the draft with this label, if there is one.
     pub(crate) fn open(&mut self, label: &str) {
         self.shown = self.all.iter().find(|draft| draft.label == label).cloned();
+    }
+
+    /// The system that is shown, as it was before its edits.
+    pub(crate) fn original(&self) -> Option<Folder> {
+        let shown = self.shown.as_ref().filter(|draft| !draft.original.is_empty())?;
+        Folder::from_files(&shown.name, &shown.original, &[]).ok()
     }
 
     pub(crate) fn shown(&self) -> Option<Folder> {

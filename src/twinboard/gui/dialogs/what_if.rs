@@ -25,14 +25,17 @@ type GeneralOutcomes = Vec<(Failure, Option<Outcome>)>;
 #[derive(Debug, Default)]
 pub(crate) struct WhatIf {
     is_open: bool,
+    /// Whether the run was playing before the dialog paused it.
+    was_playing: bool,
     simulation: Option<Job<GeneralOutcomes>>,
     general: GeneralOutcomes,
 }
 
 impl WhatIf {
     /// Opens the dialog and asks for the results.
-    pub(crate) fn open(&mut self, system: &Arc<System>, outbox: &Outbox) {
+    pub(crate) fn open(&mut self, system: &Arc<System>, status: &RunStatus, outbox: &Outbox) {
         self.is_open = true;
+        self.was_playing = status.playing;
         self.simulation = Some(Job::new(general_outcomes(Arc::clone(system))));
         outbox.send(Command::RunControl(RunControl::WhatIf));
     }
@@ -53,15 +56,19 @@ impl WhatIf {
                 None
             }
         });
-        if shown.is_closed || shown.inner.is_some() {
-            *self = Self::default();
+        if !shown.is_closed && shown.inner.is_none() {
+            return;
         }
         if let Some(command) = shown.inner {
             outbox.send(command);
-        } else if shown.is_closed && status.what_if.is_none() {
-            // The run is paused already. Any request makes it abandon the other failures.
-            outbox.send(Command::RunControl(RunControl::Pause));
         }
+        // Any request also makes the run abandon the failures that it has not tried yet.
+        let was_playing = std::mem::take(self).was_playing;
+        outbox.send(Command::RunControl(if was_playing {
+            RunControl::Play
+        } else {
+            RunControl::Pause
+        }));
     }
 
     /// Returns the command of the failure that the user lets happen.

@@ -313,6 +313,17 @@ impl SystemEditor {
         }
     }
 
+    /// Lets the files count as an edit of this system, or else of the built-in one with their name.
+    pub(crate) fn set_original(&mut self, original: Option<Folder>) {
+        if let Some(editor) = &mut self.editor
+            && let Some(original) = original.or_else(|| editor.files.original())
+        {
+            editor.files.origin.files = original.own_files();
+            editor.files.origin.may_be_built_in = false;
+            editor.saving.saved = original;
+        }
+    }
+
     /// A number that grows with each change of the files, also while the user types.
     pub(crate) fn edits(&self) -> u64 {
         self.editor.as_ref().map_or(0, |editor| editor.files.changes + editor.keystrokes)

@@ -20,7 +20,7 @@ use twinboard_messaging::program::Origin;
 use super::notice::Notice;
 use super::notice_line::{Action, why_button};
 use super::{FrameContext, Lab};
-use crate::gui::context::truth::{USUAL_DELAY, lasts};
+use crate::gui::context::truth::{USUAL_DELAY, is_paused_after, lasts};
 use crate::gui::context::view::ViewContext;
 use crate::gui::map::{Callout, Request, Selection};
 use crate::gui::style::text;
@@ -144,6 +144,12 @@ impl Lab {
                 continue;
             }
             let mut callout = callout(fate);
+            let is_under_way = matches!(fate.state, None | Some(HopState::InFlight));
+            if callout.tone == Tone::Waits && is_under_way && is_paused_after(cx, fate.since) {
+                callout.tone = Tone::Normal;
+                callout.title = scene_text::title(&fate.subject, ": not delivered yet");
+                "The run is paused.".clone_into(&mut callout.text);
+            }
             // A loss that a switch explains is yellow.
             if callout.tone == Tone::Lost && fate.caption.is_of_switch {
                 callout.tone = Tone::Ends;

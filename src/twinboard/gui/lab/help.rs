@@ -30,7 +30,9 @@ pub(super) fn show(ui: &Ui, system: &System) -> bool {
     let shown = dialog::show(ui, &system.title, dialog::SMALL + 60.0, |ui| {
         dialog::scrolled(ui, 0.0, |ui| {
             ui.add(Label::new(&system.description).wrap());
-            ui.add(Label::new(crate::gui::WHERE_THE_MANUAL_IS).wrap());
+            if !IN_BROWSER {
+                ui.add(Label::new(crate::gui::WHERE_THE_MANUAL_IS).wrap());
+            }
             ui.separator();
             let desktop_keys: &[_] = if IN_BROWSER { &[] } else { &DESKTOP_KEYS };
             for &(key, text) in KEYS.iter().chain(desktop_keys) {

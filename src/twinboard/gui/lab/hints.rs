@@ -117,8 +117,7 @@ impl Hints {
         if let Some(cards) = &cards {
             self.skip_if_ignored(snapshot, cards);
         }
-        let has_windows = map.has_windows;
-        let message = message_hint(snapshot, has_windows);
+        let message = message_hint(snapshot, map.has_windows);
         if self.stage == Stage::Message && !message.was_followed {
             return Some(message.text);
         }
@@ -135,7 +134,7 @@ impl Hints {
                     (bridge_hint(snapshot, &click), Stage::SlowMotion)
                 }
                 Stage::Message | Stage::Stop => {
-                    (cards.stop_hint(snapshot, has_windows, &click), Stage::Bridge)
+                    (cards.stop_hint(snapshot, map, &click), Stage::Bridge)
                 }
                 Stage::Bridge => (bridge_hint(snapshot, &click), Stage::SlowMotion),
                 Stage::SlowMotion => (slow_motion_hint(snapshot, &click), Stage::Switches),
@@ -221,7 +220,7 @@ impl<'a> Cards<'a> {
     }
 
     /// The hint to stop the second monitor, `click` a sensor, and start it, until it was started.
-    fn stop_hint(&self, snapshot: &Snapshot, has_windows: bool, click: &str) -> Option<String> {
+    fn stop_hint(&self, snapshot: &Snapshot, map: &Map, click: &str) -> Option<String> {
         let lane = snapshot.lab.history.part(self.second.name.as_str());
         let mut commands = lane.iter().filter_map(|change| Some((change.at, change.command()?)));
         let is_start =
@@ -237,16 +236,21 @@ impl<'a> Cards<'a> {
             ));
         }
         let name = names::part(&snapshot.system, self.second.name.as_str());
+        let stopped = commands.next_back().filter(|_| !self.second.run.is_alive());
+        let has_clicked = stopped.map(|(at, _)| was_clicked(self.first, at));
+        if !map.has_windows && !map.has_stop_buttons {
+            return Some(match has_clicked {
+                None => format!("Click the name {name}, and stop it in its details."),
+                Some(false) => format!("Now {click} on the map."),
+                Some(true) => format!("Now click the name {name}, and start it in its details."),
+            });
+        }
         let place =
-            if has_windows { format!("in the window of {name}") } else { format!("on {name}") };
-        let Some((stopped_at, _)) = commands.next_back().filter(|_| !self.second.run.is_alive())
-        else {
-            return Some(format!("Click \"Stop\" {place}, {click}, and then click \"Start\"."));
-        };
-        Some(if was_clicked(self.first, stopped_at) {
-            format!("Now click \"Start\" {place}.")
-        } else {
-            format!("{}, and then click \"Start\" {place}.", capitalized(click))
+            if map.has_windows { format!("in the window of {name}") } else { format!("on {name}") };
+        Some(match has_clicked {
+            None => format!("Click \"Stop\" {place}, {click}, and then click \"Start\"."),
+            Some(false) => format!("{}, and then click \"Start\" {place}.", capitalized(click)),
+            Some(true) => format!("Now click \"Start\" {place}."),
         })
     }
 

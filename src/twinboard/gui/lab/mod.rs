@@ -253,7 +253,7 @@ impl Lab {
             match time_bar::show(ui, bars.time, status, outbox) {
                 None => {}
                 Some(time_bar::Dialog::SaveRun) => self.save_run.open(outbox),
-                Some(time_bar::Dialog::WhatIf) => self.what_if.open(&cx.system, outbox),
+                Some(time_bar::Dialog::WhatIf) => self.what_if.open(&cx.system, status, outbox),
             }
         }
         if let Some(action) = notice.and_then(|notice| notice.show(ui, bars.line)) {

@@ -5,6 +5,7 @@
 //! boards, `wires.rs` and `label.rs` show the same data.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use egui::{Rect, Sense, Vec2, vec2};
 use lucide_icons::Icon;
@@ -12,7 +13,9 @@ use twinboard_configuration::system::{self, CableName, NodeName, Target};
 use twinboard_execution::trace::{Endpoint, fault_text};
 use twinboard_execution::world::Snapshot;
 use twinboard_execution::world::reading::pending::Pending;
-use twinboard_execution::world::snapshot::{BridgeView, CableState, CableView, HostView};
+use twinboard_execution::world::snapshot::{
+    BridgeState, BridgeView, CableState, CableView, HostView,
+};
 use twinboard_messaging::mqtt::{BridgeRule, Direction};
 use twinboard_messaging::text::counted;
 
@@ -70,6 +73,8 @@ pub(super) struct CableCard {
     is_remote: bool,
     /// The cable's state, from the longest wording to the shortest, and how serious it is.
     pub state: (Vec<String>, Level),
+    /// How long its bridge still waits before it connects again.
+    next_attempt: Option<Duration>,
     held_packets: usize,
     /// How many PUBLISH packets it has dropped. Their messages may have been sent again.
     dropped_packets: u64,
@@ -208,6 +213,19 @@ impl CableCard {
             let faults: Vec<_> = cable.faults.iter().map(fault_text::predicate).collect();
             texts.insert(0, text::capitalized(&faults.join("; ")));
         }
+        let next_attempt = match bridge.map(|bridge| &bridge.state) {
+            Some(BridgeState::Waiting { until, .. })
+                if condition == Condition::NotConnected && !is_remote =>
+            {
+                Some(cx.clock.until(*until))
+            }
+            _ => None,
+        };
+        if let Some(left) = next_attempt {
+            let time = format!("in {:.0} s", left.as_secs_f32().ceil());
+            let long = format!("{}, tries again {time}", texts[0]);
+            texts.splice(..1, [long, format!("Tries again {time}"), format!("Retry {time}")]);
+        }
         let broker = match bridge {
             Some(_) => cx
                 .system
@@ -259,6 +277,7 @@ impl CableCard {
             is_held,
             is_remote,
             state: (texts, level),
+            next_attempt,
             held_packets: cables().map(|cable| cable.held.len()).sum(),
             dropped_packets: cables().map(|cable| traffic.lost(&cable.name)).sum(),
         }
@@ -460,6 +479,9 @@ impl CableCard {
         } else {
             texts
         };
+        if let Some(left) = self.next_attempt {
+            canvas.cx.clock.count_down(canvas.ui.ctx(), left);
+        }
         canvas.dot(room.left_center() + vec2(space::XS, 0.0), *level);
         let colour = event_text::state_colour(canvas.palette, *level);
         let room = room.with_min_x(room.left() + space::M + 2.0);

@@ -495,3 +495,21 @@ fn a_hint_does_not_return_after_another_step_or_at_the_next_start() {
     app.harness.state().save(&mut storage);
     TestApp::playing_files(folder(), LAPTOP, Some(&storage)).expect(&["Click \"Cut\" at a bridge"]);
 }
+
+#[test]
+fn a_phone_is_led_to_the_details_and_says_ko_and_when_the_bridge_returns() {
+    let mut app = TestApp::playing("dual-board", PHONE);
+    click(&mut app, &[SENSOR_1]);
+    app.expect(&["Click the name Card 2 monitor, and stop it in its details."]);
+    let failed = app.painted().into_iter().filter(|text| *text == "KO");
+    assert_eq!(failed.count(), 3, "both monitors and the display: {:?}", app.painted());
+    click(&mut app, &["Cut cable *"]);
+    app.frames(40);
+    app.click("Mend cable *");
+    assert!(
+        app.painted().iter().any(|text| text.contains(" in ") && text.ends_with(" s")),
+        "{:?}",
+        app.painted()
+    );
+    app.expect(&[", tries again in "]);
+}

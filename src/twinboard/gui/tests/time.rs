@@ -128,6 +128,7 @@ fn the_user_sees_what_a_failure_would_lose_and_lets_it_happen() {
     app.expect(&["Board 1's broker is killed: 2 would be lost"]);
     app.expect(&["With test messages: nothing lost"]);
     app.click("Do it Board 1's broker is killed");
-    assert_eq!(app.take_commands(), [command]);
+    // The run was paused before the dialog, too.
+    assert_eq!(app.take_commands(), [command, Command::RunControl(RunControl::Pause)]);
     assert!(!app.shows_part("2 would be lost"));
 }

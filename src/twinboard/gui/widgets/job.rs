@@ -94,6 +94,10 @@ impl<T: Send + 'static> Job<T> {
         }
     }
 
+    #[cfg_attr(
+        target_arch = "wasm32",
+        expect(clippy::disallowed_methods, reason = "a page starts no thread")
+    )]
     fn receive(&mut self, within: Duration) -> Option<T> {
         let received = self.thread.as_ref()?.result.recv_timeout(within);
         if matches!(received, Err(RecvTimeoutError::Timeout)) {
@@ -107,6 +111,10 @@ impl<T: Send + 'static> Job<T> {
 }
 
 impl<T: Send + 'static> Worker<T> {
+    #[cfg_attr(
+        target_arch = "wasm32",
+        expect(clippy::disallowed_methods, reason = "a page starts no thread")
+    )]
     fn start(mut work: Work<T>, ctx: Context) -> Self {
         let (sender, result) = crossbeam_channel::bounded(1);
         let is_wanted = Arc::new(());

@@ -41,7 +41,7 @@ const ORIGINAL_IS_EMPTY: &str = "The original lacks a board that has run here, s
 #[derive(Debug)]
 pub(crate) struct Saving {
     /// The system as it was opened, or last saved.
-    saved: Folder,
+    pub(super) saved: Folder,
     /// While `saved` cannot start: the earlier system, whose files the real machines still have.
     before_mistakes: Option<Folder>,
     /// Its folder; none for a built-in scenario, a lesson, or copies of conf files.

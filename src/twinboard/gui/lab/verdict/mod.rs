@@ -30,6 +30,7 @@ use twinboard_messaging::program::SensorState;
 use twinboard_messaging::text::{counted, shortened, visible};
 
 use self::messages::unfinished;
+use crate::gui::context::truth::is_paused_after;
 use crate::gui::context::view::ViewContext;
 use crate::gui::parts::remote;
 use crate::gui::parts::standby::Replication;
@@ -382,10 +383,15 @@ impl Verdict {
             1 => (names::part(&snapshot.system, wrong[0].viewer.name.as_str()), "is", "shows"),
             _ => ("The displays".to_owned(), "are", "show"),
         };
+        let is_paused = |tile: &Tile<'_>| {
+            tile.truth.origin.is_some_and(|(_, at)| is_paused_after(snapshot, at))
+        };
         let verdict = if is_final {
             let is_one = wrong.iter().all(|tile| Subject::of(tile) == Subject::of(&wrong[0]));
             let what = if is_one { "a wrong state" } else { "wrong states" };
             Self::new(Level::Bad, format!("{who} {shows} {what}"), "Wrong state")
+        } else if wrong.iter().all(is_paused) && cut_bridges(snapshot).is_none() {
+            Self::new(Level::Normal, format!("{who} {is} behind: the run is paused"), "Paused")
         } else {
             // Queued messages cannot explain a state that no broker has received.
             let why = if wrong.iter().all(|tile| tile.truth.unsent) {

@@ -277,9 +277,7 @@ fn show_notice_times(ui: &mut Ui, cx: &ViewContext, name: &CableName) {
         let end = names::endpoint(&cx.system, end);
         let text = format!("{end} notices it in {:.0} s at the latest", left.as_secs_f32().ceil());
         ui.label(RichText::new(text).color(theme::palette(ui).warn));
-        if cx.clock.is_real_time() {
-            ui.ctx().request_repaint_after(until_next_second(left));
-        }
+        cx.clock.count_down(ui.ctx(), left);
     }
 }
 
@@ -333,19 +331,9 @@ fn show_bridge_state(ui: &mut Ui, bridge: &BridgeView, clock: &Clock, outbox: &O
                     outbox.send(Command::RetryNow { bridge: bridge.name.clone() });
                 }
             });
-            if clock.is_real_time() && !left.is_zero() {
-                ui.ctx().request_repaint_after(until_next_second(left));
-            }
+            clock.count_down(ui.ctx(), left);
         }
     }
-}
-
-/// How long the countdown shows the same number, rounded up a little, so that each second needs
-/// only one frame.
-fn until_next_second(left: Duration) -> Duration {
-    let rest = Duration::from_nanos(left.subsec_nanos().into());
-    let shown = if rest.is_zero() { Duration::from_secs(1) } else { rest };
-    shown + Duration::from_millis(5)
 }
 
 /// Whether each end considers the bridge connected. The ends differ after a silent cut.
@@ -411,16 +399,5 @@ mod tests {
             "",
             "# goes between Board 2 and Board 1 with QoS 0 (at most once)",
         );
-    }
-
-    #[test]
-    fn a_countdown_needs_one_frame_per_second() {
-        let mut left = Duration::from_millis(60_300);
-        let mut frames = 0;
-        while !left.is_zero() {
-            left = left.saturating_sub(until_next_second(left));
-            frames += 1;
-        }
-        assert_eq!(frames, 61);
     }
 }
