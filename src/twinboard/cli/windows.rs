@@ -302,29 +302,35 @@ fn open_next(
     root: Option<&DataRoot>,
     variables: &[(&'static str, OsString)],
 ) -> anyhow::Result<ExitCode> {
-    if let Some(root) = root {
-        root.note_choice(next);
-    }
     let mut program = process::Command::new(open::program_path()?);
     program.envs(next_variables(next)).envs(variables.iter().cloned());
-    program.args(next_arguments(next, engines, root));
+    program.args(prepare_next(next, engines, root));
     start_again(program)
 }
 
 /// The environment variables for what the user has chosen. They replace those of an earlier choice.
-fn next_variables(next: &gui::Choice) -> [(OsString, OsString); 3] {
+fn next_variables(next: &gui::Choice) -> [(OsString, OsString); 4] {
     let theme = format!("{:?}", next.theme);
     let part = next.part_of_plan.map_or_default(|part| format!("{part:?}"));
-    [(ERROR_WINDOW, "1".to_owned()), (gui::THEME, theme), (PART_OF_PLAN, part)]
-        .map(|(name, value)| (name.into(), value.into()))
+    [
+        (ERROR_WINDOW, "1".to_owned()),
+        (gui::THEME, theme),
+        (gui::ENLARGED, next.is_enlarged.to_string()),
+        (PART_OF_PLAN, part),
+    ]
+    .map(|(name, value)| (name.into(), value.into()))
 }
 
-/// The command line that opens a choice. A return to the dual board has the engine that `root` remembers.
-fn next_arguments(
+/// Lets `root` remember the engine of a choice, which a return to the dual board gets again. Returns the
+/// command line that opens the choice.
+fn prepare_next(
     next: &gui::Choice,
     engines: &[EngineOverride],
     root: Option<&DataRoot>,
 ) -> Vec<String> {
+    if let Some(root) = root {
+        root.note_choice(next);
+    }
     let chosen = root.filter(|_| next.is_return).and_then(DataRoot::chosen_engine);
     let engines = if chosen.is_some() { chosen.as_slice() } else { engines };
     let scenario = next.scenario.as_str();

@@ -64,6 +64,8 @@ pub(crate) const WHERE_THE_MANUAL_IS: &str =
 
 /// The environment variable with the first theme: Dark, Light or System.
 pub(crate) const THEME: &str = "TWINBOARD_THEME";
+/// The environment variable that hands the state of *A+* to the next system or lesson: true or false.
+pub(crate) const ENLARGED: &str = "TWINBOARD_ENLARGED";
 
 /// The icon of the windows. It is empty in a browser, where all windows are part of one page.
 #[cfg(target_arch = "wasm32")]

@@ -23,7 +23,7 @@ use super::screen::{DisplayError, display_available};
 use crate::gui::dialogs::chooser::PlanPart;
 use crate::gui::editor::DataKeeper;
 use crate::gui::style::theme;
-use crate::gui::{Choice, Scenarios, Source, THEME, icon};
+use crate::gui::{Choice, ENLARGED, Scenarios, Source, THEME, icon};
 
 /// How long the world may be silent while it stops its brokers.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -113,10 +113,10 @@ pub(crate) fn open(
     let create: AppCreator<'_> = Box::new(move |creation| {
         has_opened.set(true);
         theme::install(&creation.egui_ctx);
-        set_first_theme(&creation.egui_ctx);
         if platform.is_unscaled() {
             undo_guessed_scale(creation);
         }
+        set_first_look(&creation.egui_ctx);
         let mut app =
             App::new(&creation.egui_ctx, snapshots, requests, one_window, creation.storage);
         on_ready(Waker { ctx: creation.egui_ctx.clone(), feed: Arc::clone(&app.feed) });
@@ -150,8 +150,12 @@ impl App {
     }
 }
 
-/// Sets the theme that the environment variable [`THEME`] names, if it names one.
-fn set_first_theme(ctx: &Context) {
+/// Sets the theme that the environment variable [`THEME`] names, if it names one, and the
+/// same for *A+* and [`ENLARGED`].
+fn set_first_look(ctx: &Context) {
+    if std::env::var(ENLARGED).is_ok_and(|wanted| wanted.parse() == Ok(!theme::is_enlarged(ctx))) {
+        theme::toggle_enlarged(ctx);
+    }
     let wanted = std::env::var(THEME).unwrap_or_default();
     let themes = [ThemePreference::Dark, ThemePreference::Light, ThemePreference::System];
     if let Some(theme) = themes.into_iter().find(|theme| format!("{theme:?}") == wanted) {

@@ -45,9 +45,11 @@ pub(crate) struct Choice {
     pub mode: Mode,
     /// The theme of the windows, which stays the same.
     pub theme: ThemePreference,
+    /// Whether *A+* is on, which stays the same, too.
+    pub is_enlarged: bool,
     /// The engine of all boards, if the user has chosen one with the system.
     pub engine: Option<Engine>,
-    /// Whether it leads back to the dual board, which then has the engine that it had.
+    /// Whether it leads back to the dual board, which then has the engine that was last chosen in *Open*.
     pub is_return: bool,
     pub part_of_plan: Option<PlanPart>,
 }
@@ -181,7 +183,16 @@ impl Chooser {
             .or_else(|| self.show_lessons(ui).map(without_engine))?;
         let theme = ui.ctx().options(|options| options.theme_preference);
         let is_return = std::mem::take(&mut self.is_return);
-        Some(Choice { scenario, mode, theme, engine, is_return, part_of_plan: self.part_of_plan })
+        let is_enlarged = crate::gui::style::theme::is_enlarged(ui.ctx());
+        Some(Choice {
+            scenario,
+            mode,
+            theme,
+            is_enlarged,
+            engine,
+            is_return,
+            part_of_plan: self.part_of_plan,
+        })
     }
 
     fn show_systems(&mut self, ui: &Ui) -> Option<(String, Mode, Option<Engine>)> {

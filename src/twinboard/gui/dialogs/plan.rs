@@ -38,8 +38,7 @@ const STEPS: [(u32, Activity); 5] = [
             part: PlanPart::Switches,
             what: "the switches",
             how: "On board 2, switch off Retain, Persistent session and Disk, one at a time. The \
-                  status bar names the clicks that show the effect. Then switch off the bridge's \
-                  session in its details, and click a sensor twice during a cut.",
+                  status bar names the clicks that show the effect. The bridge's session comes last.",
         },
     ),
 ];

@@ -54,11 +54,17 @@ pub(crate) fn show(
     let remote = snapshot.hosts.iter().find(|host| Some(&host.name) == bridge.remote.as_ref());
     let ends = [&*here.title, remote.map_or("the remote broker", |host| &host.title)];
     begin_form(ui);
+    let mut change = None;
+    let mut is_persistent = !settings.cleansession;
+    let hint =
+        "With `cleansession true`, no broker queues messages for the bridge while it is offline";
+    if ui.checkbox(&mut is_persistent, "Persistent session").on_hover_text(hint).changed() {
+        change = Some(Change::CleanSession(!is_persistent));
+    }
     ui.add(
         Label::new(theme::bold(format!("Rules in {}'s {}", here.title, broker.conf.file_name())))
             .wrap(),
     );
-    let mut change = None;
     for (index, rule) in settings.rules.iter().enumerate() {
         let can_remove = settings.rules.len() > 1;
         let shown = ui.push_id(index, |ui| show_rule(ui, index, rule, ends, can_remove));
@@ -89,12 +95,6 @@ pub(crate) fn show(
             }
         }
     });
-    let mut is_persistent = !settings.cleansession;
-    let hint =
-        "With `cleansession true`, no broker queues messages for the bridge while it is offline";
-    if ui.checkbox(&mut is_persistent, "Persistent session").on_hover_text(hint).changed() {
-        change = Some(Change::CleanSession(!is_persistent));
-    }
     if Button::new("Delete bridge").icon(Icon::Trash2).named(format!("Delete {name}")).clicked(ui) {
         change = Some(Change::Delete);
     }

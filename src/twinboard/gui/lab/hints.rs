@@ -21,6 +21,7 @@ use twinboard_messaging::program::state::PUBLISHED;
 use super::demo::can_play;
 use super::notice::Notice;
 use super::notice_line::Action;
+use crate::gui::dialogs::chooser::PlanPart;
 use crate::gui::map::Map;
 use crate::gui::style::text::capitalized;
 use crate::gui::texts::event_text::Level;
@@ -38,8 +39,10 @@ pub(crate) struct Hints {
     pub(super) stage: Stage,
     /// The number of the last command in the trace that the hints have seen.
     seen_command: Option<u64>,
-    /// Whether the user has asked for the hints, by a step of the plan for a class.
-    pub(super) are_requested: bool,
+    /// The step of the plan for a class, if the user has asked for the hints by one.
+    pub(super) part_of_plan: Option<PlanPart>,
+    /// Whether a bridge has had a clean session during that step.
+    has_seen_clean_bridge: bool,
     /// The text of the hint that is due.
     pub(super) next: Option<String>,
     /// Whether the brokers are copies of the user's, until the user has closed what is said about that.
@@ -127,18 +130,26 @@ impl Hints {
         };
         let first = names::part(&snapshot.system, cards.first.name.as_str());
         let click = format!("click a sensor of {first}");
-        let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
         loop {
             let (hint, next) = match self.stage {
-                _ if is_cut && self.stage <= Stage::Bridge => {
+                _ if has_cut(snapshot) && self.stage <= Stage::Bridge => {
                     (bridge_hint(snapshot, &click), Stage::SlowMotion)
                 }
                 Stage::Message | Stage::Stop => {
                     (cards.stop_hint(snapshot, map, &click), Stage::Bridge)
                 }
                 Stage::Bridge => (bridge_hint(snapshot, &click), Stage::SlowMotion),
+                Stage::SlowMotion if self.part_of_plan == Some(PlanPart::Basics) => {
+                    return Some("Click \"Lessons\" for the next step of the plan.".to_owned());
+                }
                 Stage::SlowMotion => (slow_motion_hint(snapshot, &click), Stage::Switches),
-                Stage::Switches => return cards.switch_hint(snapshot, tried, &map.with_switches),
+                Stage::Switches => {
+                    let hint = cards.switch_hint(snapshot, tried, &map.with_switches);
+                    if hint.is_none() && self.part_of_plan == Some(PlanPart::Switches) {
+                        return self.bridge_session_hint(snapshot, &click);
+                    }
+                    return hint;
+                }
             };
             if hint.is_some() {
                 return hint;
@@ -160,7 +171,8 @@ impl Hints {
             Event::Power { on: false, .. } => self.stage > Stage::Stop,
             _ => false,
         };
-        if is_new && is_other_step && !self.are_requested {
+        // The hint to mend a bridge must stay, because the later ones need it.
+        if is_new && is_other_step && self.part_of_plan.is_none() && !has_cut(snapshot) {
             self.stage = match self.stage {
                 Stage::Message => Stage::Stop,
                 Stage::Stop => Stage::Bridge,
@@ -170,11 +182,28 @@ impl Hints {
         }
     }
 
-    /// Gives the hints again, from this stage on.
-    pub(super) fn begin_at(&mut self, stage: Stage) {
+    /// The last hints of the plan, until the bridge's session was switched off and on again.
+    fn bridge_session_hint(&mut self, snapshot: &Snapshot, click: &str) -> Option<String> {
+        let mut bridges = snapshot.system.brokers().flat_map(|(.., it)| &it.settings.bridges);
+        if bridges.any(|bridge| bridge.cleansession) {
+            self.has_seen_clean_bridge = true;
+            return Some(format!(
+                "Click \"Cut\", {click} twice, and click \"Mend\". Then switch the bridge's session on again."
+            ));
+        }
+        let first = "Last, click the bridge on the map, and switch its \"Persistent session\" off.";
+        (!self.has_seen_clean_bridge).then(|| first.to_owned())
+    }
+
+    /// Gives the hints for a step of the plan, also if they were given before.
+    pub(super) fn begin(&mut self, part: PlanPart) {
         self.are_done = false;
-        self.are_requested = true;
-        self.stage = stage;
+        self.part_of_plan = Some(part);
+        self.has_seen_clean_bridge = false;
+        self.stage = match part {
+            PlanPart::Basics => Stage::Message,
+            PlanPart::Switches => Stage::Switches,
+        };
     }
 
     pub(super) fn close(&mut self, hint: Hint) {
@@ -316,6 +345,10 @@ fn slow_motion_hint(snapshot: &Snapshot, click: &str) -> Option<String> {
     ))
 }
 
+fn has_cut(snapshot: &Snapshot) -> bool {
+    snapshot.cables.iter().any(|cable| cable.state != CableState::Whole)
+}
+
 fn has_bridges(snapshot: &Snapshot) -> bool {
     snapshot.brokers().any(|(_, broker)| {
         !broker.bridges.is_empty() && !parts::remote::is_remote(snapshot, broker)
@@ -403,7 +436,6 @@ fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
         Event::Cable { command, .. } => *command == CableCommand::Mend,
         _ => false,
     });
-    let is_cut = snapshot.cables.iter().any(|cable| cable.state != CableState::Whole);
     if !has_bridges(snapshot) || is_mended {
         return None;
     }
@@ -413,7 +445,7 @@ fn bridge_hint(snapshot: &Snapshot, again: &str) -> Option<String> {
     let has_clicked =
         cut_at.is_some_and(|at| snapshot.programs().any(|(_, it)| was_clicked(it, at)));
     // Only the open card of a bridge has these buttons on the map.
-    Some(match (map::has_open_cards(snapshot), is_cut) {
+    Some(match (map::has_open_cards(snapshot), has_cut(snapshot)) {
         (true, true) if has_clicked => "Now click \"Mend\".".to_owned(),
         (false, true) if has_clicked => "Now mend the link in its details.".to_owned(),
         (true, false) => format!("Click \"Cut\" at a bridge, and {again}."),

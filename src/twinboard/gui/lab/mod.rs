@@ -274,10 +274,7 @@ impl Lab {
     pub(crate) fn begin_plan(&mut self, part: Option<PlanPart>) {
         let Some(part) = part else { return };
         self.experiments.tried.clear();
-        self.hints.begin_at(match part {
-            PlanPart::Basics => Stage::Message,
-            PlanPart::Switches => Stage::Switches,
-        });
+        self.hints.begin(part);
     }
 
     /// Returns the scenario that the user wants to open.

@@ -348,7 +348,7 @@ impl Lab {
         // The sentence about a start stays until the next click, so it has to name that click.
         if let (Some(restored), Some(next)) = (&mut restored, &self.hints.next)
             && !is_result
-            && (snapshot.commands_done > 0 || self.hints.are_requested)
+            && (snapshot.commands_done > 0 || self.hints.part_of_plan.is_some())
         {
             restored.text += &format!("\nNext: {next}");
         }

@@ -55,6 +55,7 @@ impl Lab {
         self.map.layout.rearrange(None);
         self.demos.act(DemoAction::End, frame);
         self.map.selected = None;
+        self.covers_map = false;
         self.forget_run();
         self.line.failure = None;
         self.editor.take_message();

@@ -522,6 +522,15 @@ fn a_finished_lesson_offers_the_next_one_and_the_next_step_of_the_plan() {
         learner.click_last(button);
         assert_eq!(next.get().map(|next| &*next.scenario), Some(opened));
     }
+    // After the lesson on QoS, the list and the plan go separate ways.
+    for (button, opened) in [("Start lesson 13", "retained"), ("Continue the plan*", "restoring")] {
+        let mut learner = TestApp::playing("qos", LAPTOP);
+        let next = learner.offer(scenarios());
+        learner.harness.state_mut().lab.chooser.finish_lesson("qos");
+        learner.frames(4);
+        learner.click_last(button);
+        assert_eq!(next.get().map(|next| &*next.scenario), Some(opened));
+    }
 }
 
 #[test]
@@ -535,6 +544,9 @@ fn each_part_about_restoring_shows_only_its_own_setting() {
             let shown: Vec<_> = settings.into_iter().filter(|it| painted.contains(it)).collect();
             assert_eq!(shown, [setting], "{size}: {painted:?}");
             assert!(learner.shows_part("Board 2's broker retains on sensors/all"), "{size}");
+            if size != PHONE {
+                assert!(learner.place("Select bridge_to_broker1: *").bottom() <= size.y, "{size}");
+            }
         }
     }
 }

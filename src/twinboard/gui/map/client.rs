@@ -31,9 +31,13 @@ pub(super) fn route_of(connection: &Connection) -> CableName {
     }
 }
 
-/// The cards of the clients that connect to the public ports of the board's broker.
+/// The cards of the clients that connect to the public ports of the board's broker. One that has
+/// taken the place of a program has that program's card.
 pub(super) fn outside_cards(sources: &Sources<'_>, host: &HostView) -> Vec<NodeCard> {
-    let all = OutsideClient::all(sources.cx, host);
+    let snapshot = sources.cx;
+    let successors = || snapshot.programs().filter_map(|(_, it)| snapshot.successor(&it.name));
+    let mut all = OutsideClient::all(snapshot, host);
+    all.retain(|client| successors().all(|it| it.client.session != client.session));
     all.iter().map(|client| outside_card(sources, host, client)).collect()
 }
 

@@ -7,6 +7,7 @@ use super::switch_table::{CARD1, CARD2, DISPLAY};
 use super::tiles::{PANELS, SMALL_LAPTOP, screen, size_on, state_size};
 use super::*;
 use crate::gui::app::arrangement::{self, Screen};
+use crate::gui::app::test_app::scenarios;
 
 const ZOOM: f32 = 1.5;
 
@@ -91,11 +92,24 @@ fn sensors_and_the_bridge_are_clicked_on_the_map_and_switches_in_the_details() {
     app.click("Mend cable*");
     app.frames(70);
     app.expect(&["Global display shows sensor 2 as KO"]);
+    app.click("Lessons");
+    app.click("Step 5 of the plan*");
+    app.expect(&["click Card 2 monitor on the map, and switch it off"]);
     for (part, switch) in [("Card 2 monitor", "Retain"), ("Board 2's broker", "Disk")] {
         app.select(part);
         assert!(app.painted().contains(&switch), "{part}: {:?}", app.painted());
         app.press(Key::Escape);
     }
+    app.select("Card 2 monitor");
+    app.click("Retain*");
+    app.press(Key::Escape);
+    app.frames(30);
+    assert!(app.painted().contains(&"Retain off"), "{:?}", app.painted());
+    assert_eq!(faults(&app.harness, MOUSE), [""; 0]);
+    let next = app.offer(scenarios());
+    app.click("Lessons");
+    app.click_last("Step 4 of the plan*");
+    assert!(next.get().is_some_and(|lesson| lesson.is_enlarged));
 }
 
 #[test]

@@ -242,6 +242,32 @@ fn the_last_step_of_the_plan_begins_with_the_first_switch() {
 }
 
 #[test]
+fn the_steps_of_the_plan_on_the_dual_board_each_have_an_end() {
+    let mut app = dual_board();
+    let wait_for = |app: &mut TestApp, text: &str| {
+        app.frames(150);
+        app.expect(&[text]);
+    };
+    click(
+        &mut app,
+        &["Lessons", "Step 1 of the plan*", SENSOR_1, STOP, START, "Cut cable *", "Mend cable *"],
+    );
+    wait_for(&mut app, "Click \"Lessons\" for the next step");
+
+    click(&mut app, &["Lessons", "Step 5 of the plan*"]);
+    for switch in [RETAIN, SESSION, DISK] {
+        click(&mut app, &[switch, switch]);
+    }
+    wait_for(&mut app, "Last, click the bridge");
+    app.select("bridge_to_broker1");
+    click(&mut app, &["Persistent session"]);
+    wait_for(&mut app, "Click \"Cut\", click a sensor of Card 1 monitor twice");
+    click(&mut app, &["Persistent session"]);
+    app.frames(150);
+    assert!(!app.shows_part("Last, click") && !app.shows_part("twice"), "{:?}", app.names());
+}
+
+#[test]
 fn a_mend_in_slow_motion_ends_the_hint_about_the_cut() {
     let mut app = dual_board();
     click(&mut app, &[SENSOR_1, STOP, START, "Close what came back"]);
@@ -512,4 +538,49 @@ fn a_phone_is_led_to_the_details_and_says_ko_and_when_the_bridge_returns() {
         app.painted()
     );
     app.expect(&[", tries again in "]);
+}
+
+#[test]
+fn the_hint_to_mend_stays_through_a_restart() {
+    let mut app = dual_board();
+    click(
+        &mut app,
+        &[SENSOR_1, STOP, START, "Cut cable *", SENSOR_1, "Restart Card 1 monitor on the map"],
+    );
+    app.frames(60);
+    assert!(
+        app.shows_part("\"Mend\"") && !app.shows_part("Click \"Slow motion"),
+        "{:?}",
+        app.names()
+    );
+}
+
+#[test]
+fn no_hint_about_switches_returns_at_the_start_after_one_was_tried() {
+    let mut app = dual_board();
+    click(&mut app, &[RETAIN, RETAIN]);
+    let mut storage = fixtures::MemoryStorage::default();
+    app.harness.state().save(&mut storage);
+    let folder = Folder::builtin("dual-board").expect("built in");
+    assert!(
+        TestApp::playing_files(folder, DESKTOP, Some(&storage)).find("Close the hints").is_none()
+    );
+}
+
+#[test]
+fn only_a_suggestion_that_completes_an_edit_is_blue() {
+    for (edit, button, is_blue) in [
+        (&["Direction both for sensors/all on the map"][..], "Add that bridge", false),
+        (&[RETAIN], "Delete that message", false),
+        (&["Add board", "Sensor board"], "Show it on Global display", true),
+    ] {
+        let mut app = dual_board();
+        app.click_all(edit);
+        let (middle, blue) =
+            (app.place(button).center(), app.harness.ctx.global_style().visuals.hyperlink_color);
+        let has_blue = app.harness.output().shapes.iter().any(|clipped| {
+            matches!(&clipped.shape, egui::Shape::Rect(it) if it.fill == blue && it.rect.contains(middle))
+        });
+        assert_eq!(has_blue, is_blue, "{button}");
+    }
 }

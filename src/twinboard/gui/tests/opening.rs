@@ -22,6 +22,7 @@ fn another_scenario_is_chosen_and_the_windows_close() {
         scenario: "counting".to_owned(),
         mode: Mode::Simulated,
         theme,
+        is_enlarged: false,
         engine: None,
         is_return: false,
         part_of_plan: None,

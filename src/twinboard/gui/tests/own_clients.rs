@@ -152,9 +152,12 @@ fn each_client_has_one_box_with_a_name_of_its_own() {
     });
     lab.wait_for_clients(3);
     lab.wait_until(|lab| lab.snapshot.successor(&program("card1_monitor")).is_some());
-    let outside = OutsideClient::all(&lab.snapshot, &lab.snapshot.hosts[0]);
-    let names: Vec<_> = outside.iter().map(OutsideClient::name).collect();
-    assert_eq!(names, ["Client 1 without an id", "Client 2 without an id"]);
+    lab.app.frames(3);
+    lab.app.expect(&["Select Client 1 without an id", "Select Client 2 without an id"]);
+    lab.app.expect(&["Select Card 1 monitor: Taken over"]);
+    let is_extra =
+        |name: &String| name.contains("Select card1_monitor") || name.contains("clients of");
+    assert!(!lab.app.names().iter().any(is_extra), "{:?}", lab.app.names());
 }
 
 #[test]

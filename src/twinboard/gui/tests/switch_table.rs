@@ -324,6 +324,20 @@ fn a_ko_that_is_undone_while_its_broker_is_down_reaches_the_display() {
 }
 
 #[test]
+fn clicks_that_an_edit_has_kept_arrive_and_are_not_called_lost() {
+    let mut files = Folder::builtin("dual-board").expect("it is built in");
+    let mut lab = SimLab::of(&files);
+    let since = lab.snapshot().entries.last_number();
+    lab.act("board1", Action::Kill).click(CARD1, 3).click(CARD1, 3);
+    files.set_switch(CARD1, PersistentSession(false)).expect("it has this switch");
+    run_files(&mut lab, &files);
+    lab.act("board1", Action::Start).wait(Duration::from_secs(20)).act(CARD1, Action::Restart);
+    let messages = received(&mut lab, since, DISPLAY, "sensors/all");
+    assert!(messages.iter().any(|(payload, _)| payload.contains("3\": false")), "{messages:?}");
+    assert_eq!(lost_states(&inspected(&mut lab)), []);
+}
+
+#[test]
 fn a_click_with_qos_0_waits_only_for_a_connection() {
     for (monitor, sensor) in [(CARD1, 1), (CARD2, 5)] {
         let mut lab = lab_with(&[(monitor, Qos(QoS::AtMostOnce))], false);

@@ -35,12 +35,9 @@ pub(crate) struct OutsideClient<'a> {
 
 impl<'a> OutsideClient<'a> {
     /// The outside clients of a board, in the order in which they came. A client that has left
-    /// counts only if it still has a session of its own, or has made a mistake. One that has taken the
-    /// place of a program is shown as that program.
+    /// counts only if it still has a session of its own, or has made a mistake.
     pub(crate) fn all(snapshot: &'a Snapshot, host: &'a HostView) -> Vec<Self> {
         let mut all = Self::including_gone(snapshot, host);
-        let successors = || snapshot.programs().filter_map(|(_, it)| snapshot.successor(&it.name));
-        all.retain(|client| successors().all(|it| it.client.session != client.session));
         all.retain(|client| {
             !(client.is_gone() || client.has_left_a_programs_place(snapshot))
                 || snapshot.lab.mistakes.iter().any(|mistake| mistake.session == client.session)

@@ -24,7 +24,7 @@ use twinboard_execution::world::snapshot::BrokerView;
 use super::model::{BUILT_IN, Design, Rule, Sensor, Step, View};
 use crate::cli::Cli;
 use crate::cli::data::DataRoot;
-use crate::cli::windows::{RunningLab, next_arguments, next_variables, part_of_plan};
+use crate::cli::windows::{RunningLab, next_variables, part_of_plan, prepare_next};
 use crate::gui::{self, Choice, TestApp};
 
 const COMMENT: &str = "# From an editor\n";
@@ -242,8 +242,7 @@ impl User {
         let Some(lab) = &mut self.lab else { return };
         let Some(next) = lab.next.get() else { return lab.settle() };
         let keeper = &lab.running.keeper;
-        keeper.root.note_choice(next);
-        let arguments = next_arguments(next, &keeper.engines_for(next), Some(&keeper.root));
+        let arguments = prepare_next(next, &keeper.engines_for(next), Some(&keeper.root));
         self.variables = next_variables(next).into();
         self.quit();
         self.start(arguments);

@@ -219,7 +219,7 @@ impl SensorFace<'_> {
     }
 }
 
-/// Whether another sensor of the program has changed after this one, or a later message has confirmed it.
+/// Whether another sensor of the program has changed after this one, or, for a received one, any message with states has come since.
 pub(crate) fn is_before_last_change(program: &ProgramState, sensor: &SensorState) -> bool {
     let changed_at = |sensor: &SensorState| sensor.origin.map(|(_, at)| at);
     let mut all = program.own_sensors.iter().chain(&program.remote_sensors);

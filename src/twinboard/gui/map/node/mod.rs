@@ -78,6 +78,8 @@ pub(super) struct NodeCard {
     pub holdings: Option<Holdings>,
     /// For the diagram: what a broker retains on each topic with states.
     pub retained: Vec<RetainedTopic>,
+    /// For the upright diagram, which has no switches: those that are off, if any are.
+    off_switches: Option<Line>,
     /// For the diagram: a program's connection.
     pub wire: Wire,
     /// Whether a broker cannot save. Its state then takes the place of the remarks.
@@ -148,6 +150,8 @@ impl NodeCard {
             && sources.cx.system.find(&id).is_some_and(|node| !NodeSwitch::all_of(node).is_empty());
         if sources.abilities.sees_settings {
             card.add_settings(&sources.cx.system);
+        } else if sources.is_dual_board {
+            card.off_switches = sources.cx.system.find(&id).and_then(settings::off_switches);
         }
         let is_remote =
             matches!(node, NodeView::Broker(broker) if remote::is_remote(sources.cx, broker));
@@ -227,6 +231,7 @@ impl NodeCard {
             exceptions: Vec::new(),
             holdings: None,
             retained: Vec::new(),
+            off_switches: None,
             wire: Wire::default(),
             has_disk_trouble: false,
             sensors: Vec::new(),

@@ -28,6 +28,13 @@ impl NodeCard {
     }
 }
 
+/// The badges of only those switches that are off; `None` if all are on.
+pub(super) fn off_switches(node: &Node) -> Option<Line> {
+    let off = NodeSwitch::all_of(node).into_iter().filter(|switch| !switch.is_on());
+    let badges: Vec<_> = off.filter_map(badge).collect();
+    (!badges.is_empty()).then_some(Line::Settings(badges))
+}
+
 /// A switch that is off is yellow, as it is outside a lesson. The usual QoS gets no badge.
 fn badge(switch: NodeSwitch) -> Option<([String; 2], Level)> {
     let name = match switch {

@@ -6,20 +6,25 @@ use twinboard_configuration::system::Command;
 use super::{NodeCard, ShownSensor};
 use crate::gui::boards::sensor::{SensorFace, TextSizes};
 use crate::gui::map::canvas::{Canvas, take_top};
+use crate::gui::map::line::Line;
 use crate::gui::map::look::{Detail, Look};
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
 
 impl NodeCard {
     /// The places of the sensors, from the top of `room` down: first the rows of the program's own
-    /// sensors, and then those of the received ones. A low diagram has all in the order of their places.
+    /// sensors, and then those of the received ones. A low diagram, and a low card with
+    /// settings for a projector, has all in the order of their places.
     pub(super) fn sensor_places(&self, mut room: Rect, look: Look) -> Vec<Rect> {
         if self.are_sensors_folded(look) {
             return Vec::new();
         }
         let (mut own, mut others): (Vec<_>, Vec<_>) =
             (0..self.sensors.len()).partition(|index| self.sensors[*index].state.of.is_none());
-        if look.is_diagram && look.detail == Detail::Compact {
+        let has_settings = self.lines.iter().any(|line| matches!(line, Line::Settings(_)));
+        if (look.is_diagram || has_settings && !look.sizes.is_touch())
+            && look.detail == Detail::Compact
+        {
             own.append(&mut others);
             own.sort_by_key(|index| self.sensors[*index].state.place);
         }

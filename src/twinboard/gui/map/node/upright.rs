@@ -2,7 +2,7 @@
 //! are low, so the state stands beside the title. The tiles are those of a program's window, unless
 //! such windows are open.
 
-use egui::{Rangef, Rect, vec2};
+use egui::{Rangef, Rect, pos2, vec2};
 
 use super::in_diagram::{RETAINED_TOPICS, small_line};
 use super::{NodeCard, RetainedTopic};
@@ -19,9 +19,13 @@ const IN_A_ROW: usize = 3;
 const TILE_GAP: f32 = 2.0;
 
 impl NodeCard {
-    /// The lines of a program, without that of its session and its switches.
+    /// The lines of a card. Of its session and its switches, they name only what is off.
     fn upright_lines(&self) -> impl Iterator<Item = &Line> {
-        self.lines.iter().filter(|line| !matches!(line, Line::Session(_)))
+        self.lines.iter().filter(|line| !matches!(line, Line::Session(_))).chain(&self.off_switches)
+    }
+
+    fn upright_lines_height(&self, look: Look) -> f32 {
+        self.upright_lines().map(|line| line.height(look)).sum()
     }
 
     /// The indexes of the sensors in each row of large tiles. Received ones begin a new row.
@@ -34,8 +38,7 @@ impl NodeCard {
     /// The height of a program's card of this width: without notes on its tiles, and with them.
     pub(in crate::gui::map) fn upright_program_heights(&self, look: Look, width: f32) -> Rangef {
         let inner = width - 2.0 * look.padding();
-        let lines: f32 = self.upright_lines().map(|line| line.height(look)).sum();
-        let rest = look.head() + lines + look.padding();
+        let rest = look.head() + self.upright_lines_height(look) + look.padding();
         if look.detail == Detail::Compact {
             let room = Rect::from_min_size(egui::Pos2::ZERO, vec2(inner, 0.0));
             let places = self.sensor_places(room, look);
@@ -50,30 +53,33 @@ impl NodeCard {
 
     pub(in crate::gui::map) fn upright_broker_height(&self, look: Look) -> f32 {
         let caption = if self.holdings.is_none() { small_line(look) } else { 0.0 };
-        look.head() + caption + RetainedTopic::height(look) + TILE_GAP
+        look.head()
+            + caption
+            + RetainedTopic::height(look)
+            + self.upright_lines_height(look)
+            + TILE_GAP
     }
 
-    /// Shows the card and its head. Returns the room below that.
-    fn show_upright_top(&self, canvas: &mut Canvas<'_>, rect: Rect) -> Rect {
+    /// Shows the card with its head and its lines. Returns the room between those.
+    fn show_upright_frame(&self, canvas: &mut Canvas<'_>, rect: Rect) -> Rect {
         let look = canvas.look;
         self.show_background(canvas, rect);
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         self.show_head(canvas, take_top(&mut room, look.head()));
-        room.with_max_y(rect.bottom() - look.padding())
+        let lines_top = rect.bottom() - look.padding() - self.upright_lines_height(look);
+        let (room, mut below) = room.split_top_bottom_at_y(lines_top);
+        for line in self.upright_lines().filter(|line| line.height(look) > 0.0) {
+            self.show_line(canvas, line, take_top(&mut below, line.height(look)));
+        }
+        room
     }
 
     pub(super) fn show_upright_program(&self, canvas: &mut Canvas<'_>, rect: Rect) {
-        let look = canvas.look;
-        let room = self.show_upright_top(canvas, rect);
-        let lines: f32 = self.upright_lines().map(|line| line.height(look)).sum();
-        let (tiles, mut below) = room.split_top_bottom_at_y(room.bottom() - lines);
-        if look.detail == Detail::Compact {
-            self.show_sensors(canvas, tiles);
+        let room = self.show_upright_frame(canvas, rect);
+        if canvas.look.detail == Detail::Compact {
+            self.show_sensors(canvas, room);
         } else {
-            self.show_large_tiles(canvas, tiles);
-        }
-        for line in self.upright_lines().filter(|line| line.height(look) > 0.0) {
-            self.show_line(canvas, line, take_top(&mut below, line.height(look)));
+            self.show_large_tiles(canvas, room);
         }
     }
 
@@ -96,7 +102,7 @@ impl NodeCard {
     /// The retained topics stand side by side. The head counts all retained and queued messages.
     pub(super) fn show_upright_broker(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let Canvas { look, palette, .. } = *canvas;
-        let mut room = self.show_upright_top(canvas, rect);
+        let mut room = self.show_upright_frame(canvas, rect);
         if self.show_end(canvas, room) {
             return;
         }
@@ -108,7 +114,8 @@ impl NodeCard {
         let step = (room.width() + space::XS) / times(RETAINED_TOPICS);
         for (index, topic) in shown.iter().enumerate() {
             let left = room.left() + step * times(index);
-            let place = Rect::from_x_y_ranges(left..=left + step - space::XS, room.y_range());
+            let size = vec2(step - space::XS, RetainedTopic::height(look));
+            let place = Rect::from_min_size(pos2(left, room.top()), size);
             topic.show(canvas, canvas.id(&self.part).with(("retained", index)), &self.name, place);
         }
     }
