@@ -212,6 +212,20 @@ fn four_windows_fill_a_laptops_screen_also_after_a_plus() {
     });
 }
 
+/// The windows of the next system or lesson are a new process, with settings of their own.
+#[test]
+#[ignore = "needs user namespaces, Xvfb, openbox and xdotool"]
+fn the_next_system_begins_with_a_plus_if_the_last_one_had_it() {
+    in_own_network(|| {
+        let desk = Desk::with_screen("1366x768x24");
+        let _manager = desk.start_openbox(None);
+        let mut command = desk.command("twinboard");
+        let _program = Job::start(command.env("TWINBOARD_ENLARGED", "true").stderr(Stdio::null()));
+        let lab = "xdotool search --onlyvisible --name ^Twinboard getwindowgeometry";
+        wait_until("the Lab is the only window", || desk.output(lab).contains(" 1348x"));
+    });
+}
+
 /// The X server of a `Desk` has only an abstract socket, as for a program in a container.
 #[test]
 #[ignore = "needs user namespaces, Xvfb, openbox and xdotool"]

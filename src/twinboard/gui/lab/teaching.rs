@@ -108,7 +108,7 @@ impl Lab {
         // Otherwise it is left of the map. `edge` is the line between the two.
         let (page, edge) = if body.width() < NARROW || lesson.is_playing() && body.width() < WIDE {
             let height = if lesson.is_playing() {
-                theme::sizes(ui).control + if body.width() < NARROW { 190.0 } else { 116.0 }
+                theme::sizes(ui).control + if body.width() < NARROW { 190.0 } else { 104.0 }
             } else {
                 (body.height() * 0.5).min(body.height() - MIN_MAP.y).max(110.0).round()
             };

@@ -78,6 +78,10 @@ impl Conditions {
                 vec2(space::XL, space::M + network::HEIGHT),
                 vec2(space::L, wires::network_band(self.sizes) + network::HEIGHT),
             ),
+            // A lesson on a projector has no height to spare.
+            Style::Open if self.needs_programs && self.is_enlarged => {
+                (vec2(space::M, space::XS), vec2(space::L, space::L))
+            }
             _ if is_narrow => (Vec2::splat(space::M), Vec2::splat(space::L)),
             Style::Open if self.room.width < 3.0 * WIDTHS.min + 6.0 * space::L => {
                 (vec2(space::XS, space::L), vec2(space::S, space::XL))

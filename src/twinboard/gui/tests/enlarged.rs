@@ -1,6 +1,7 @@
 //! Tests the dual board with *A+* on screens that then have room for only one window.
 
 use egui::{Rect, Vec2};
+use egui_kittest::kittest::Queryable as _;
 
 use super::layout_faults::{MOUSE, faults};
 use super::switch_table::{CARD1, CARD2, DISPLAY};
@@ -110,6 +111,16 @@ fn sensors_and_the_bridge_are_clicked_on_the_map_and_switches_in_the_details() {
     app.click("Lessons");
     app.click_last("Step 4 of the plan*");
     assert!(next.get().is_some_and(|lesson| lesson.is_enlarged));
+}
+
+#[test]
+fn the_lesson_on_restoring_shows_the_display_while_it_plays() {
+    let mut learner = enlarged_on(LAPTOP, Folder::builtin_lesson("restoring").expect("built in"));
+    learner.click_all(&["Next", "KO"]);
+    learner.frames(10);
+    let question = learner.harness.get_by_label_contains("Which state does the display").rect();
+    assert!(learner.place("Select Global display: *").bottom() < question.top(), "{question}");
+    assert!(learner.place("Select Board 2: *").top() >= learner.place("Map").bottom());
 }
 
 #[test]
