@@ -4,16 +4,20 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 /// Applies `work` to each item and returns the results in the order of the items. With one thread,
-/// the work runs in the caller's thread.
+/// and in a browser, the work runs in the caller's thread.
 ///
 /// # Panics
 /// When `work` panics.
+#[cfg_attr(
+    target_arch = "wasm32",
+    expect(clippy::disallowed_methods, reason = "a page starts no thread")
+)]
 pub(super) fn map<T: Send, R: Send>(
     threads: usize,
     items: Vec<T>,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    if threads <= 1 {
+    if threads <= 1 || cfg!(target_arch = "wasm32") {
         return items.into_iter().map(work).collect();
     }
     let waiting = Mutex::new(items.into_iter().enumerate());

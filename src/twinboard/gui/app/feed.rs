@@ -6,12 +6,13 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crossbeam_channel::{Receiver, TryRecvError};
 use egui::Context;
 use twinboard_configuration::system::NodeName;
 use twinboard_execution::world::Snapshot;
+use web_time::Instant;
 
 use super::geometries::viewport;
 use crate::gui::boards::program_window::ProgramWindow;

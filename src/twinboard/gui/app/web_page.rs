@@ -30,7 +30,7 @@ use super::App;
 use crate::gui::dialogs::chooser::{Choice, Mode, Scenarios};
 use crate::gui::dialogs::drafts::Drafts;
 use crate::gui::dialogs::unclear_files::Question;
-use crate::gui::editor::{Disk, Source};
+use crate::gui::editor::{self, Disk, Source};
 use crate::gui::style::theme;
 use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::dialog;
@@ -365,7 +365,7 @@ impl Page {
         }
         if !lab.is_teaching()
             && let Some((folder, _)) = lab.editor.folder()
-            && let Some(original) = lab.editor.files().and_then(|files| files.original())
+            && let Some(original) = lab.editor.files().and_then(editor::Files::original)
         {
             self.drafts.update(folder, &original);
         }

@@ -148,9 +148,13 @@ impl Outbox {
 
     /// Tells the world to end. This waits if the channel is full, because the program waits for the
     /// world and would hang if the command were lost.
+    #[cfg_attr(
+        target_arch = "wasm32",
+        expect(clippy::disallowed_methods, reason = "a page returns before it")
+    )]
     pub(crate) fn send_quit(&self) {
-        // A browser has no clock for the timeout, and its channel has room here.
-        if self.world.try_send(Command::Quit.into()).is_ok() {
+        // A page must not wait, and need not: it drops its run together with the windows.
+        if self.world.try_send(Command::Quit.into()).is_ok() || cfg!(target_arch = "wasm32") {
             return;
         }
         match self.world.send_timeout(Command::Quit.into(), QUIT_TIMEOUT) {

@@ -29,6 +29,10 @@ struct Shared {
 
 impl DraftWriter {
     /// Has the draft written to `path`, or with `None` has that folder removed.
+    #[cfg_attr(
+        target_arch = "wasm32",
+        expect(clippy::disallowed_methods, reason = "a page has no folder for a draft")
+    )]
     pub(super) fn put(&mut self, path: &Path, draft: Option<Draft>, disk: Disk) {
         lock(&self.shared).waiting.insert(path.to_owned(), draft);
         let (wake, _) = self.thread.get_or_insert_with(|| {

@@ -289,16 +289,16 @@ impl SensorFace<'_> {
                 colour,
             );
         };
+        // A phone has no tooltip that would name the symbol.
+        let prefers_word = self.sizes.is_touch() && layout(self.sizes.text, width).is_some();
         match with_symbol {
             Some((font_size, value)) => {
                 symbol(font_size);
                 text::put(painter, at + vec2(font_size, 0.0), Align2::LEFT_CENTER, value, colour);
             }
-            // The symbol says all about a switch, unless it is on a phone, which has no tooltips. The value says more about any other sensor.
-            None if self.sensor.text.is_none()
-                && !(self.sizes.is_touch() && layout(self.sizes.text, width).is_some()) =>
-            {
-                symbol(font_size.min(self.sizes.heading))
+            // The symbol says all about a switch, and the value says more about any other sensor.
+            None if self.sensor.text.is_none() && !prefers_word => {
+                symbol(font_size.min(self.sizes.heading));
             }
             None => {
                 let value = text::line(painter, self.value(), self.sizes.bold_font(), width + 1.0);
