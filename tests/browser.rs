@@ -160,13 +160,14 @@ impl Chromium {
         self.ask("POST", "/actions", &json!({ "actions": actions }));
     }
 
-    /// Waits for some frames, and checks that the page has not panicked in them.
-    fn survives(&self, what: &str) {
-        let script = "let left = 15;
-            const next = () => left-- ? requestAnimationFrame(next) : arguments[0](
+    /// Waits for these frames, and checks that the page has not panicked in them.
+    fn survives(&self, frames: usize, what: &str) {
+        let script = "let left = arguments[0];
+            const next = () => left-- ? requestAnimationFrame(next) : arguments[1](
                 document.getElementById('start').hidden ? '' : document.body.innerText);
             next();";
-        let shown = self.ask("POST", "/execute/async", &json!({ "script": script, "args": [] }));
+        let shown =
+            self.ask("POST", "/execute/async", &json!({ "script": script, "args": [frames] }));
         assert_eq!(shown, "", "{what}");
     }
 
@@ -388,50 +389,51 @@ fn no_button_of_the_header_or_the_menu_no_tab_and_no_built_in_system_panics() {
     const HEADER_HEIGHT: i32 = 48;
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start(SIZE);
-    let devtools = json!({
-        "cmd": "Page.addScriptToEvaluateOnNewDocument",
-        "params": { "source": "if (location.protocol == 'http:') localStorage.clear()" },
-    });
-    chromium.ask("POST", "/goog/cdp/execute", &devtools);
+    chromium.open(&address);
+    chromium.wait_for("/title", |title| title == RIGHT);
     let first = buttons_after(&[], SIZE);
     let new_after = |button| {
         let mut all = buttons_after(&[button], SIZE);
         all.retain(|new| !first.contains(new));
         all
     };
-    // Each click gets a new page, so that it finds its button where it was.
-    let try_button = |opener: Option<&str>, (name, at): &(String, [i32; 2])| {
-        chromium.open(&address);
-        chromium.wait_for("/title", |title| title == RIGHT);
-        if let Some(opener) = opener {
-            chromium.touch_at(first.iter().find(|(name, _)| name == opener).expect(opener).1);
-            chromium.survives(opener);
-        }
+    let click = |(name, at): &(String, [i32; 2])| {
         chromium.touch_at(*at);
-        chromium.survives(name);
-        chromium.press(ESCAPE);
-        chromium.survives(name);
+        chromium.survives(3, name);
     };
+    let named = |wanted: &str| first.iter().find(|(name, _)| name == wanted).expect(wanted);
 
+    // Escape closes what a button has opened. Only A+ moves the other buttons, so it comes last.
     let tabs = ["Timeline", "Topics", "Packets", "Console", "Files"];
     let mut direct = first.clone();
-    direct.retain(|(name, [_, y])| *y < HEADER_HEIGHT || tabs.contains(&name.as_str()));
+    direct.retain(|(name, [_, y])| *y < HEADER_HEIGHT && name != "A+" || tabs.contains(&&**name));
     let items = new_after("Menu");
-    assert!(direct.len() >= tabs.len() + 8 && items.len() >= 8, "{direct:?} {items:?}");
-    for button in &direct {
-        try_button(None, button);
-    }
+    assert!(direct.len() >= tabs.len() + 7 && items.len() >= 8, "{direct:?} {items:?}");
     for item in &items {
-        try_button(Some("Menu"), item);
+        click(named("Menu"));
+        click(item);
+        chromium.press(ESCAPE);
+        chromium.survives(2, &item.0);
     }
+    for button in &direct {
+        click(button);
+        chromium.press(ESCAPE);
+        chromium.survives(2, &button.0);
+    }
+
     let mut systems = new_after("Open");
     systems.retain(|(name, _)| name.starts_with("Open "));
     assert_eq!(systems.len(), builtin::NAMES.len(), "{systems:?}");
-    for system in &systems {
-        try_button(Some("Open"), system);
+    for system in systems.iter().rev() {
+        click(named("Open"));
+        // Each frame draws the picture of at least one system.
+        chromium.survives(systems.len(), "Open");
+        click(system);
         let title = format!("{}: ", system.0.trim_start_matches("Open "));
         chromium.wait_for("/title", |shown| shown.starts_with(&title));
     }
+    click(named("A+"));
+    chromium.wait_until("return localStorage.zoom === '1.5'");
 }
 
 #[test]
