@@ -437,6 +437,20 @@ fn no_button_of_the_header_or_the_menu_no_tab_and_no_built_in_system_panics() {
 }
 
 #[test]
+fn open_leads_to_another_system_on_a_phone() {
+    const SIZE: [u32; 2] = [390, 844];
+    let (_server, address, _turn) = serve();
+    let chromium = Chromium::start(SIZE);
+    chromium.open(&address);
+    chromium.wait_for("/title", |title| title == RIGHT);
+    chromium.touch("Menu");
+    chromium.touch_last(&["Menu", "Open"]);
+    chromium.survives(builtin::NAMES.len(), "Open");
+    chromium.touch_last(&["Menu", "Open", "Open Counting"]);
+    chromium.wait_for("/title", |title| title.starts_with("Counting: "));
+}
+
+#[test]
 fn a_reload_keeps_the_edits_and_the_size() {
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start([1340, 1060]);

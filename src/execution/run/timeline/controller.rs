@@ -36,7 +36,7 @@ const MAX_CATCH_UP: Duration = Duration::from_millis(100);
 
 /// The note after an edit that is not a step.
 const PLAYED_AGAIN: &str =
-    "this edit changes the script, so the run was played again from its start, with the new files";
+    "this edit applies to the whole run, which is played again from its start";
 
 /// How many turns a slice of a long jump has.
 const TURNS_PER_SLICE: usize = 100;
@@ -224,6 +224,7 @@ impl Controller {
     }
 
     fn take_step(&mut self, action: StepAction) -> Result<(), String> {
+        self.note = None;
         // A later edit moves to this time, at which it may not be a step.
         if let Some((system, files)) = self.timeline.run.later_edit()
             && !self.timeline.takes_as_step(&system)
@@ -233,7 +234,6 @@ impl Controller {
             self.timeline.play_until(now);
         }
         self.timeline.take_step(action)?;
-        self.note = None;
         self.shared = None;
         self.what_if = None;
         Ok(())
@@ -254,6 +254,7 @@ impl Controller {
         };
         if !is_lesson && self.timeline.takes_as_step(&system) {
             self.timeline.edit(system, files);
+            self.note = None;
             self.shared = None;
             self.what_if = None;
             return Ok(());
@@ -282,8 +283,9 @@ impl Controller {
             spec.keep_placeholders_of(old, &files);
         }
         let now = self.timeline.moment().at;
+        let has_past = !now.is_zero() || !spec.manual_steps.is_empty();
         self.replace(Timeline::new(system, spec)?);
-        if !is_lesson && !now.is_zero() {
+        if !is_lesson && has_past {
             self.begin_jump(now);
             self.note = Some(PLAYED_AGAIN.into());
         }

@@ -36,7 +36,15 @@ impl WorldBackend for World {
     }
 
     async fn replace_system(&mut self, system: Arc<System>) -> Result<(), String> {
-        self.place(&system)
+        let old = Arc::clone(&self.system);
+        self.place(&system)?;
+        // A new board begins empty, even if it has the name of a removed one.
+        for (index, host) in system.hosts.iter().enumerate() {
+            if old.host_index(&host.name).is_err() {
+                self.erase_disk(index)?;
+            }
+        }
+        Ok(())
     }
 
     async fn replace_programs(&mut self, system: Arc<System>) -> Result<(), String> {

@@ -205,7 +205,7 @@ impl Page {
         };
         app.offer(scenarios, Arc::clone(&next));
         let (files_sender, files_receiver) = bounded(1);
-        Ok(Self {
+        let mut page = Self {
             browser,
             title: String::new(),
             files_sender,
@@ -220,7 +220,9 @@ impl Page {
             next,
             last_frame: None,
             saved: (0, ctx.zoom_factor()),
-        })
+        };
+        page.keep_draft();
+        Ok(page)
     }
 
     /// All that happens before a frame is drawn.
@@ -738,7 +740,10 @@ mod tests {
         page.click("Click sensor 2 of Card 1 monitor");
         page.click("Direction out for sensors/card1 on the map");
         assert!(page.shows("Restarted Board 2's broker"));
-        for page in [&page.reloaded(), &page] {
+        let mut reloaded = page.reloaded();
+        reloaded.harness.run_steps(40);
+        assert!(reloaded.shows("Click \"Stop\""), "no hint is skipped");
+        for page in [&reloaded, &page] {
             assert!(
                 page.shows("Board 2's broker retains on sensors/card1: sensor 1 OK, sensor 2 KO")
             );
@@ -765,6 +770,45 @@ mod tests {
             page.click("Reset");
             assert!(!is_marked(&page) && !is_marked(&page.reloaded()), "{files:?}");
         }
+    }
+
+    #[test]
+    fn a_link_to_an_edited_system_is_marked_but_is_no_draft_until_the_next_edit() {
+        let mut folder = Folder::builtin(FIRST_SCENARIO).expect("built in");
+        let conf = folder.files.get_mut("board2.conf").expect("a config file");
+        *conf = conf.replace("card1 in 2", "card1 in 1");
+        let run =
+            RunSpec::new(folder, 0).with_steps(Vec::new()).to_compact_string().expect("a string");
+        let mut page = TestPage::open(&format!("http://localhost/#{run}")).reloaded();
+        assert!(page.harness.query_by_label("edited").is_some());
+        assert_eq!(page.harness.state().drafts.labels(), [""; 0]);
+        page.click("Direction out for sensors/card1 on the map");
+        assert_eq!(page.harness.state().drafts.labels().len(), 1);
+    }
+
+    #[test]
+    fn a_draft_that_was_stored_without_its_original_keeps_its_label() {
+        let mut folder = Folder::builtin(FIRST_SCENARIO).expect("built in");
+        folder.files.get_mut("board2.conf").expect("a config file").push_str("# mine\n");
+        let draft =
+            format!("(label: \"Unsaved, old\", name: \"dual-board\", files: {:?})", folder.files);
+        let mut storage = fixtures::MemoryStorage::default();
+        storage.set_string(DRAFTS, format!("(all: [{draft}], shown: Some({draft}))"));
+        storage.set_string(RUN, RunSpec::new(folder, 0).to_compact_string().expect("a string"));
+        let page = TestPage::with_storage("http://localhost/", Some(&storage)).reloaded();
+        assert_eq!(page.harness.state().drafts.labels(), ["Unsaved, old"]);
+        assert!(page.harness.query_by_label("edited").is_some());
+    }
+
+    #[test]
+    fn an_edit_at_the_start_says_that_the_later_steps_are_played_again() {
+        let mut page = TestPage::open("http://localhost/");
+        page.click("Click sensor 2 of Card 1 monitor");
+        let back = [RunControl::Pause, RunControl::Jump(Duration::ZERO)].map(Command::RunControl);
+        page.harness.state_mut().controller.submit(back.into_iter().map(Into::into));
+        page.harness.run_steps(5);
+        page.click("Direction out for sensors/card1 on the map");
+        assert!(page.shows("played again from its start"));
     }
 
     #[test]

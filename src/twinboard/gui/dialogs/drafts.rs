@@ -31,19 +31,25 @@ impl Drafts {
         self.all.iter().map(|draft| draft.label.clone()).collect()
     }
 
-    /// Remembers the system that is shown. Once it has differed from its `original`, it is listed
-    /// among the drafts, too.
+    /// Remembers the system that is shown, and its `original`. Once its files have changed since the
+    /// first call, it is listed among the drafts, too.
     pub(crate) fn update(&mut self, folder: &Folder, original: &Folder) {
-        let is_changed = folder.files != original.files;
         let (files, original) = (folder.own_files(), original.own_files());
-        let old_label = match &self.shown {
-            Some(shown) if shown.files == files && shown.original == original => return,
-            Some(shown) => shown.label.clone(),
+        if let Some(shown) = self.shown.as_mut().filter(|shown| shown.files == files) {
+            let listed = self.all.iter_mut().filter(|draft| draft.label == shown.label);
+            for draft in listed {
+                draft.original.clone_from(&original);
+            }
+            shown.original = original;
+            return;
+        }
+        let label = match self.shown.take() {
+            Some(before) => {
+                self.discard(&before.label);
+                label(folder, &now())
+            }
             None => String::new(),
         };
-        self.discard(&old_label);
-        let was_ever_changed = is_changed || !old_label.is_empty();
-        let label = if was_ever_changed { label(folder, &now()) } else { String::new() };
         let is_taken = self.all.iter().any(|draft| draft.label == label);
         let label = if is_taken { format!("{label} ({})", self.all.len() + 1) } else { label };
         let draft = Draft { label, name: folder.name.clone(), files, original };
@@ -74,10 +80,14 @@ impl Drafts {
         self.shown = self.all.iter().find(|draft| draft.label == label).cloned();
     }
 
-    /// The system that is shown, as it was before its edits.
+    /// The system that is shown, as it was before its edits; `None` if that is not known.
     pub(crate) fn original(&self) -> Option<Folder> {
-        let shown = self.shown.as_ref().filter(|draft| !draft.original.is_empty())?;
-        Folder::from_files(&shown.name, &shown.original, &[]).ok()
+        let Draft { label, name, files, original } = self.shown.as_ref()?;
+        match (original.is_empty(), label.is_empty()) {
+            (false, _) => Folder::from_files(name, original, &[]).ok(),
+            (true, true) => Folder::from_files(name, files, &[]).ok(),
+            (true, false) => None,
+        }
     }
 
     pub(crate) fn shown(&self) -> Option<Folder> {

@@ -1,7 +1,8 @@
 //! Chooses what the notice line tells a user who has just started. It says what was found in the
 //! user's folder, whose brokers run here as copies. Otherwise it gives hints, each once: to cause a message,
 //! and to cut and mend a bridge, or to switch off a primary. For the dual board, they are the README's
-//! four things, and then its three switches. A hint ends when it is followed, or when the user breaks something else.
+//! four things, and then its three switches. A hint ends when it is followed, or when the user breaks something else, unless
+//! a cable is cut. A step of the plan for a class gives its hints again, and ends with one of its own.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,7 +38,7 @@ pub(crate) struct Hints {
     pub(super) are_done: bool,
     /// The hints before it are over, also at the next start.
     pub(super) stage: Stage,
-    /// The number of the last command in the trace that the hints have seen.
+    /// The number of the last command in the trace that the hints have seen; `None` before the first frame.
     seen_command: Option<u64>,
     /// The step of the plan for a class, if the user has asked for the hints by one.
     pub(super) part_of_plan: Option<PlanPart>,
@@ -160,13 +161,17 @@ impl Hints {
 
     /// Ends the present hint if the user stops, starts or switches off a part that it does not name.
     fn skip_if_ignored(&mut self, snapshot: &Snapshot, cards: &Cards<'_>) {
-        let Some(command) = &snapshot.lab.history.last_command else { return };
-        let is_new = self.seen_command.replace(command.number) != Some(command.number);
+        let command = snapshot.lab.history.last_command.as_ref();
+        let number = command.map_or(0, |command| command.number);
+        // A run that is opened again brings its old commands.
+        let is_new = self.seen_command.replace(number).is_some_and(|seen| seen != number);
+        let Some(command) = command else { return };
         let is_other_step = match &command.event {
             Event::Node { node, action: NodeAction::Stop | NodeAction::Start } => {
                 self.stage > Stage::Stop || *node != cards.second.name
             }
-            Event::Node { .. } => true,
+            // A broker also restarts for an edit.
+            Event::Node { node, .. } => snapshot.program(node).is_some(),
             // The hint about the second card then says how to get its power back.
             Event::Power { on: false, .. } => self.stage > Stage::Stop,
             _ => false,
@@ -191,7 +196,7 @@ impl Hints {
                 "Click \"Cut\", {click} twice, and click \"Mend\". Then switch the bridge's session on again."
             ));
         }
-        let first = "Last, click the bridge on the map, and switch its \"Persistent session\" off.";
+        let first = "Now click the bridge on the map, and switch its \"Persistent session\" off.";
         (!self.has_seen_clean_bridge).then(|| first.to_owned())
     }
 
@@ -270,7 +275,7 @@ impl<'a> Cards<'a> {
         if !map.has_windows && !map.has_stop_buttons {
             return Some(match has_clicked {
                 None => format!("Click the name {name}, and stop it in its details."),
-                Some(false) => format!("Now {click} on the map."),
+                Some(false) => format!("Now click \"Map\", and {click}."),
                 Some(true) => format!("Now click the name {name}, and start it in its details."),
             });
         }
@@ -304,14 +309,14 @@ impl<'a> Cards<'a> {
         let has = |node: &NodeName, position: &NodeSwitch| {
             snapshot.system.find(node).is_some_and(|it| NodeSwitch::all_of(it).contains(position))
         };
-        let (node, _, on) =
-            *switches.iter().find(|(node, off, on)| !tried.contains(off) && has(node, on))?;
         if let Some((node, off, _)) =
             switches.iter().find(|(node, off, _)| tried.contains(off) && has(node, off))
         {
             let name = names::part(&snapshot.system, node.as_str());
             return Some(format!("Switch \"{}\" on again on {name}.", node_switch::label(*off)));
         }
+        let (node, _, on) =
+            *switches.iter().find(|(node, off, on)| !tried.contains(off) && has(node, on))?;
         let name = names::part(&snapshot.system, node.as_str());
         let label = node_switch::label(on);
         Some(if on_map.contains(node) {

@@ -22,7 +22,7 @@ use twinboard_messaging::mqtt::BridgeRule;
 
 use super::account::Dismissed;
 use super::demo::{self, DemoAction};
-use super::hints::Hint;
+use super::hints::{Hint, Stage};
 use super::lost_state::{self, KnownLosses};
 use super::notice::Notice;
 use super::stepping::StepAction;
@@ -490,6 +490,13 @@ impl Lab {
         };
         let mut notice = Notice::new(level, callout.text.replace('\n', " "))
             .titled(format!("{}.", callout.title));
+        // A hint says what ends the wait.
+        if let Some(next) = &self.hints.next
+            && callout.tone == Tone::Waits
+            && self.hints.stage <= Stage::Bridge
+        {
+            notice.text += &format!(" {next}");
+        }
         for (button, request) in callout.buttons {
             notice = notice.with(button, Action::Map(request));
         }

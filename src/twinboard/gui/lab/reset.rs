@@ -6,9 +6,11 @@
 //! system in real time, which the editor exchanges together with the files.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use egui::Ui;
 use twinboard_configuration::system::Command;
+use twinboard_configuration::system::run_control::RunControl;
 use twinboard_execution::run::timeline::MAX_ARCHIVED;
 use twinboard_execution::world::Snapshot;
 
@@ -82,8 +84,15 @@ impl Lab {
         let is_simulated = cx.run_status.is_some();
         if is_simulated {
             outbox.send(Command::FreshStart);
+            // Only at time 0 do the original files apply to the whole of the new run.
+            outbox.send(Command::RunControl(RunControl::Pause));
+            outbox.send(Command::RunControl(RunControl::Jump(Duration::ZERO)));
         }
-        let has_changed_files = self.editor.reset(outbox)?;
+        let has_changed_files = self.editor.reset(outbox);
+        if is_simulated {
+            outbox.send(Command::RunControl(RunControl::Play));
+        }
+        let has_changed_files = has_changed_files?;
         if !is_simulated && !self.has_editor_changed_data(has_changed_files) {
             outbox.send(Command::FreshStart);
         }

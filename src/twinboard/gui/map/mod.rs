@@ -153,7 +153,7 @@ pub(crate) struct Map {
     pub has_windows: bool,
     /// The nodes whose switches had room in the last frame.
     pub with_switches: BTreeSet<NodeName>,
-    /// Whether the cards of programs have *Stop*. On a touch screen, only their details have it.
+    /// Whether the cards of programs have *Stop*.
     pub has_stop_buttons: bool,
     /// The boards as they were last arranged.
     pub boards_from_left: Vec<HostName>,
@@ -203,7 +203,7 @@ impl Map {
             is_enlarged: theme::is_enlarged(ui.ctx()),
             needs_programs: self.is_of_lesson(),
         };
-        self.has_stop_buttons = !conditions.sizes.is_touch();
+        self.has_stop_buttons = node::has_stop_button(conditions.sizes);
         let places = self.layout.update(ui, &cards, conditions);
         let mut boards: Vec<_> = cards.boards.iter().zip(&places.boards).collect();
         boards.sort_by(|(_, one), (_, other)| one.left().total_cmp(&other.left()));

@@ -86,8 +86,11 @@ fn a_value_gets_a_tile_and_a_rule_and_is_marked_while_the_bridge_is_cut() {
 fn a_board_without_a_display_gets_one() {
     let mut app = TestApp::playing("dual-board", DESKTOP);
     app.frames(30);
-    type_line(&mut app, &format!("mosquitto_pub -p 1883 -t {TOPIC} -m '<b>on</b>'"));
+    let line = format!("mosquitto_pub -p 1883 -t {TOPIC} -m '<b>on</b>'");
+    type_line(&mut app, &line);
     add_tile(&mut app, "the payload", "A new display*");
+    app.expect(&["SENSOR waits for its device to publish"]);
+    type_line(&mut app, &line);
     app.expect(&["Board 1 display shows SENSOR as <b>on</b>", "The displays are up to date"]);
 }
 

@@ -124,7 +124,8 @@ fn the_named_clicks_work_while_a_board_has_no_power() {
 fn the_named_clicks_are_those_that_are_left() {
     let mut app = dual_board();
     click(&mut app, &[SESSION, STOP, SENSOR_1]);
-    let left = ["sensor 2 of Card 1 monitor", "\"Start\" on Card 2 monitor"];
+    // The second click must undo the first, or the retained message would have both changes.
+    let left = ["sensor 1 of Card 1 monitor", "\"Start\" on Card 2 monitor"];
     assert_eq!(named_clicks(&app), Some(left.map(str::to_owned).to_vec()));
     click(&mut app, &["Close the steps"]);
     assert_eq!(named_clicks(&app), None);
@@ -255,16 +256,19 @@ fn the_steps_of_the_plan_on_the_dual_board_each_have_an_end() {
     wait_for(&mut app, "Click \"Lessons\" for the next step");
 
     click(&mut app, &["Lessons", "Step 5 of the plan*"]);
-    for switch in [RETAIN, SESSION, DISK] {
-        click(&mut app, &[switch, switch]);
-    }
-    wait_for(&mut app, "Last, click the bridge");
+    click(
+        &mut app,
+        &[RETAIN, RETAIN, SESSION, SESSION, DISK, "Close the confirmation", "Close the steps"],
+    );
+    wait_for(&mut app, "Switch \"Disk\" on again");
+    click(&mut app, &[DISK]);
+    wait_for(&mut app, "Now click the bridge");
     app.select("bridge_to_broker1");
     click(&mut app, &["Persistent session"]);
     wait_for(&mut app, "Click \"Cut\", click a sensor of Card 1 monitor twice");
     click(&mut app, &["Persistent session"]);
     app.frames(150);
-    assert!(!app.shows_part("Last, click") && !app.shows_part("twice"), "{:?}", app.names());
+    assert!(!app.shows_part("click the bridge") && !app.shows_part("twice"), "{:?}", app.names());
 }
 
 #[test]
@@ -529,6 +533,14 @@ fn a_phone_is_led_to_the_details_and_says_ko_and_when_the_bridge_returns() {
     app.expect(&["Click the name Card 2 monitor, and stop it in its details."]);
     let failed = app.painted().into_iter().filter(|text| *text == "KO");
     assert_eq!(failed.count(), 3, "both monitors and the display: {:?}", app.painted());
+    app.select("Card 2 monitor");
+    click(&mut app, &["Stop Card 2 monitor"]);
+    app.frames(50);
+    app.expect(&["Now click \"Map\", and click a sensor of Card 1 monitor."]);
+    click(&mut app, &["Map", SENSOR_1]);
+    app.expect(&["Now click the name Card 2 monitor, and start it in its details."]);
+    app.select("Card 2 monitor");
+    click(&mut app, &["Start Card 2 monitor", "Map"]);
     click(&mut app, &["Cut cable *"]);
     app.frames(40);
     app.click("Mend cable *");

@@ -693,3 +693,23 @@ fn a_miss_after_a_changed_rule_is_told_only_until_the_next_click() {
     app.click("Click sensor 2*");
     assert!(!app.shows_part("missed"), "{:?}", app.names());
 }
+
+#[test]
+fn a_new_board_with_the_name_of_a_removed_one_starts_empty() {
+    let without = Folder::builtin("dual-board").expect("it is built in");
+    let mut with = without.clone();
+    with.add_board(twinboard_configuration::files::edit::Template::Sensors, "Garden")
+        .expect("a board");
+    let mut lab = SimLab::of(&with);
+    let port = lab.snapshot().hosts[2].broker().expect("a broker").port;
+    let is_kept = |lab: &mut SimLab| {
+        let retained = lab.snapshot().hosts[2].broker().expect("a broker").retained.clone();
+        retained.iter().any(|message| message.topic.as_str() == "old")
+    };
+    lab.console(&format!("mosquitto_pub -p {port} -t old -m 1 -r -q 1"));
+    let board = lab.snapshot().hosts[2].name.to_string();
+    assert!(is_kept(lab.act(&board, Action::Restart)));
+    run_files(&mut lab, &without);
+    run_files(&mut lab, &with);
+    assert!(!is_kept(&mut lab));
+}

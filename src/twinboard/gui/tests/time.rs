@@ -10,9 +10,12 @@ use egui_kittest::kittest::Queryable;
 use twinboard_configuration::system::run_control::{
     FailureOutcome, RunControl, RunStatus, Shared, Speed,
 };
+use twinboard_execution::run::spec::RunSpec;
+use twinboard_execution::run::timeline::{Controller, Timeline};
 use twinboard_execution::world::snapshot::BridgeState;
 
 use super::*;
+use crate::gui::editor::Source;
 
 #[test]
 fn the_control_bar_controls_a_simulated_run() {
@@ -131,4 +134,26 @@ fn the_user_sees_what_a_failure_would_lose_and_lets_it_happen() {
     // The run was paused before the dialog, too.
     assert_eq!(app.take_commands(), [command, Command::RunControl(RunControl::Pause)]);
     assert!(!app.shows_part("2 would be lost"));
+}
+
+/// On a desktop, the run has a thread of its own, and its time can pass between any two requests.
+#[test]
+fn a_reset_leaves_no_edit_in_the_new_run() {
+    let folder = Folder::builtin("dual-board").expect("built in");
+    let spec = RunSpec::new(folder.clone(), 0).with_steps(Vec::new());
+    let system = Arc::new(spec.to_system().expect("a system"));
+    let mut controller = Controller::new(Timeline::new(system, spec).expect("a run"));
+    let mut app = TestApp::new(&controller.snapshot());
+    app.harness.state_mut().lab.edit_rules(Source::new(folder.clone(), "host"));
+    app.frames(2);
+    for button in ["Direction out for sensors/card1 on the map", "Reset"] {
+        app.click(button);
+        for command in app.take_commands() {
+            controller.advance(Duration::from_millis(50));
+            assert!(controller.handle([command]).is_continue());
+        }
+    }
+    let run = RunSpec::read(&controller.string(None).expect("a string")).expect("a run");
+    assert_eq!((run.last_edit(), controller.is_playing()), (None, true));
+    assert_eq!(run.last_folder().expect("files").files, folder.files);
 }

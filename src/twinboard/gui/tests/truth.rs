@@ -67,11 +67,11 @@ fn a_wrong_direction_is_named_and_undone() {
     assert!(bridge_conf(&mut app).contains("\ntopic sensors/card1 out 2\n"));
     click_sensor(&mut app, 2);
     app.expect(&[
-        "The displays show wrong states",
-        "Global display shows sensor 2 as unknown; wrong, the sensor is KO",
+        "The displays show a wrong state",
+        "Global display shows sensor 2 as OK; wrong, the sensor is KO",
         "Sensor 2 = KO: not forwarded by the bridge. No rule matches it in this direction. In board2.conf, turn \"topic sensors/card1 out 2\" to \"in\".",
     ]);
-    app.click("The displays show wrong states");
+    app.click("The displays show a wrong state");
     app.expect(&["Rules in Board 2's board2.conf"]);
     app.choose("Undo");
     wait(&mut app, 1);

@@ -223,7 +223,8 @@ impl Experiment {
         let (host, _) = cx.program(&viewer.name)?;
         let mut steps = starts(cx, |_, node| *node != viewer.name);
         steps.extend(cut_cables(cx).map(Step::Mend));
-        let mut changes = 0;
+        // One tile for each change that the stopped program has not got.
+        let mut changes: Vec<&Tile<'_>> = Vec::new();
         let mut lane = cx.lab.history.part(viewer.name.as_str()).iter();
         let stop = lane.rfind(|change| change.command().is_some()).map(|change| change.at);
         // A session keeps the old QoS until its program subscribes again.
@@ -236,11 +237,19 @@ impl Experiment {
             );
         } else {
             let since = stop.unwrap_or_default().max(self.began);
-            let lanes = tiles().flat_map(|tile| tile.owner.lane(cx, &tile.truth.name));
-            changes = lanes.filter(|change| change.at > since).count();
+            for tile in tiles() {
+                let lane = tile.owner.lane(cx, &tile.truth.name).into_iter();
+                changes.extend(lane.filter(|change| change.at > since).map(|_| tile));
+            }
         }
-        if changes < 2 {
-            steps.push(click(tiles().find_map(|tile| tile.owner.program())?, changes == 0)?);
+        match changes[..] {
+            [] => steps.push(click(tiles().find_map(|tile| tile.owner.program())?, true)?),
+            [tile] => steps.push(Step::Sensor {
+                program: tile.owner.program()?.name.clone(),
+                sensor: tile.truth.name.clone(),
+                is_twice: false,
+            }),
+            _ => {}
         }
         steps.push(Step::Node(viewer.name.clone(), Action::Start));
         Some(steps)

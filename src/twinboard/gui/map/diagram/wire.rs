@@ -108,8 +108,9 @@ impl Wire {
                 lines.push(counted(topics.len() - lines.len(), "more topic"));
             }
             if *purpose == Use::Restore {
-                let is_crowded = look.is_upright && index > 1;
-                lines.insert(0, if is_crowded { "restores" } else { "restores from" }.to_owned());
+                let is_crowded = look.is_upright && width < MIN_UPRIGHT_WIDTH + 2.0 * ARROW_WIDTH;
+                lines
+                    .insert(0, if is_crowded { "starts from" } else { "restores from" }.to_owned());
             }
             let format = TextFormat::simple(look.sizes.small_font(), Color32::PLACEHOLDER);
             let mut job = LayoutJob::single_section(lines.join("\n"), format);

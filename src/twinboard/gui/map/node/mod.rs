@@ -39,6 +39,7 @@ use crate::gui::boards::sensor::is_before_last_change;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
+use crate::gui::style::tokens::Sizes;
 use crate::gui::texts::event_text::Level;
 use crate::gui::texts::{clients, names};
 use crate::gui::widgets::controls;
@@ -396,6 +397,11 @@ impl NodeCard {
             self.describe_own(sources.cx, program);
         }
     }
+}
+
+/// Whether the card of a program has *Stop*. On a touch screen, it has only *Restart*.
+pub(super) fn has_stop_button(sizes: Sizes) -> bool {
+    !sizes.is_touch()
 }
 
 /// The line with a badge for each other node that a node of a cluster knows.

@@ -187,8 +187,7 @@ impl NodeCard {
             return head;
         }
         let (last, mut room) = canvas.square_at_right(head.with_max_x(head.right() + space::XS));
-        // On a touch screen, the title has only *Restart*.
-        if self.can_stop && self.runs && !canvas.look.sizes.is_touch() {
+        if self.can_stop && self.runs && super::has_stop_button(canvas.look.sizes) {
             let first;
             (first, room) = canvas.square_at_right(room);
             self.show_button(canvas, &CardAction::Node(Action::Stop), first);
