@@ -238,7 +238,7 @@ impl Experiment {
         } else {
             let since = stop.unwrap_or_default().max(self.began);
             for tile in tiles() {
-                let lane = tile.owner.lane(cx, &tile.truth.name).into_iter();
+                let lane = tile.owner.lane(cx, &tile.truth.name).iter();
                 changes.extend(lane.filter(|change| change.at > since).map(|_| tile));
             }
         }
