@@ -102,8 +102,8 @@ pub struct Page {
 }
 
 impl Page {
-    /// Opens the run that the page's address has after a `#`. Without one it opens the run that was shown
-    /// before the page was closed, or the first scenario.
+    /// Opens the run that the page's address has after a `#`. Without a valid one it opens the run that was
+    /// shown before the page was closed, or the first scenario.
     ///
     /// # Errors
     /// When the first scenario cannot be simulated.
@@ -119,30 +119,30 @@ impl Page {
         }
         let (address, link) = address.split_once('#').unwrap_or((address, ""));
         let stored_string = |key| storage.and_then(|storage| storage.get_string(key));
-        let plays = link.is_empty() && stored_string(PLAYS).is_some();
         let stored = stored_string(RUN).and_then(|run| RunSpec::read(&run).ok());
-        let first = || builtin_run(FIRST_SCENARIO, Mode::Simulated);
-        let mut drafts: Drafts =
+        let drafts: Drafts =
             storage.and_then(|storage| eframe::get_value(storage, DRAFTS)).unwrap_or_default();
-        // The stored run is not continued, so none of the drafts is the one that is shown.
-        if !link.is_empty() || stored.is_none() {
-            drafts.open("");
-        }
+        // For any run but the stored one, none of the drafts is the one that is shown.
+        let mut closed_drafts = drafts.clone();
+        closed_drafts.open("");
         let lessons_done: Vec<String> = storage
             .and_then(|storage| eframe::get_value(storage, LESSONS_DONE))
             .unwrap_or_default();
-        let open = |spec| {
+        let open = |spec, drafts: &Drafts| {
             Self::open(ctx, storage, spec, drafts.clone(), lessons_done.clone(), browser, address)
         };
-        let (mut page, error) = if link.is_empty() {
-            (open(stored.map_or_else(first, Ok)?)?, None)
-        } else {
-            match read_link(link).and_then(open) {
-                Ok(page) => (page, None),
-                Err(why) => (open(first()?)?, Some(format!("this link cannot be opened: {why}"))),
+        let mut error = None;
+        if !link.is_empty() {
+            match read_link(link).and_then(|spec| open(spec, &closed_drafts)) {
+                Ok(page) => return Ok(page),
+                Err(why) => error = Some(format!("this link cannot be opened: {why}")),
             }
+        }
+        let mut page = match stored {
+            Some(spec) => open(spec, &drafts)?,
+            None => open(builtin_run(FIRST_SCENARIO, Mode::Simulated)?, &closed_drafts)?,
         };
-        if plays {
+        if stored_string(PLAYS).is_some() {
             page.controller.play();
         }
         if let Some(error) = error {
@@ -732,6 +732,18 @@ mod tests {
             );
             assert!(page.count_buttons("Click sensor 2") > 0);
         }
+    }
+
+    #[test]
+    fn a_damaged_link_keeps_the_stored_run() {
+        let mut page = TestPage::open("http://localhost/");
+        page.click("Click sensor 2 of Card 1 monitor");
+        let mut storage = fixtures::MemoryStorage::default();
+        eframe::App::save(page.harness.state_mut(), &mut storage);
+        let mut page = TestPage::with_storage("http://localhost/#tb1:damaged", Some(&storage));
+        page.harness.run_steps(40);
+        assert!(page.shows("this link cannot be opened"));
+        assert!(page.shows("Global display shows sensor 2 as KO"));
     }
 
     #[test]
