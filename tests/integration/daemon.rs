@@ -335,10 +335,9 @@ fn clients_can_still_receive_their_queues_when_the_disk_is_full() {
     let mut publisher = Client::new("publisher", true).with_version(ProtocolLevel::V5);
     publisher.connect(address).expect("the broker runs");
 
-    // Publish until the disk is full; then the broker refuses messages.
-    let payload = "x".repeat(100_000);
-    let mut publish = |retain| {
-        publisher.publish("queued", &payload, QoS::AtLeastOnce, retain).expect("the broker runs");
+    let mut publish = |bytes| {
+        let payload = "x".repeat(bytes);
+        publisher.publish("queued", &payload, QoS::AtLeastOnce, false).expect("the broker runs");
         loop {
             match publisher.receive().expect("the broker runs") {
                 ClientEvent::Acknowledged(_) => return true,
@@ -347,24 +346,43 @@ fn clients_can_still_receive_their_queues_when_the_disk_is_full() {
             }
         }
     };
-    let mut queued = 0;
-    while publish(false) {
-        queued += 1;
-        assert!(queued < 1000, "the disk has 16 MB");
-    }
-    daemon.wait_for_log("the store does not accept new messages: ");
-    assert!(!publish(false), "the disk is still full");
+    let receive = |count| {
+        let mut offline = Client::new("offline", false);
+        assert!(offline.connect(address).expect("a client may connect"));
+        let mut arrived = 0;
+        while arrived < count {
+            let event = offline.receive().expect("the broker runs");
+            arrived += usize::from(matches!(event, ClientEvent::Arrived(_)));
+        }
+    };
 
-    let mut offline = Client::new("offline", false);
-    assert!(offline.connect(address).expect("a client may connect"));
-    for _ in 0..queued {
-        while !matches!(offline.receive().expect("the broker runs"), ClientEvent::Arrived(_)) {}
-    }
-    // The last acknowledgements may not be stored yet.
-    let until = Instant::now() + TIMEOUT;
-    while !publish(false) {
-        assert!(Instant::now() < until, "there is space again");
-        std::thread::sleep(Duration::from_millis(10));
+    // First another program fills the disk, and then the broker's own queue does.
+    let other_file = format!("/proc/{}/root{}/other", daemon.child.id(), disk.display());
+    assert!(publish(1));
+    for is_filled_by_other in [true, false] {
+        if is_filled_by_other {
+            let error =
+                std::fs::write(&other_file, vec![0; 16 << 20]).expect_err("it is too large");
+            assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
+        }
+        let mut queued = 1;
+        while publish(100_000) {
+            queued += 1;
+            assert!(queued < 1000, "the disk has 16 MB");
+        }
+        daemon.wait_for_log("the store does not accept new messages: ");
+        receive(queued);
+        // Only a store this small cannot gain space by shortening its own files.
+        if is_filled_by_other {
+            assert!(!publish(1), "the disk is still full");
+            std::fs::remove_file(&other_file).expect("a file");
+        }
+        // The last acknowledgements may not be stored yet.
+        let until = Instant::now() + TIMEOUT;
+        while !publish(1) {
+            assert!(Instant::now() < until, "there is space again");
+            std::thread::sleep(Duration::from_millis(10));
+        }
     }
     daemon.wait_for_log("the store accepts new messages again");
 }
