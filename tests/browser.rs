@@ -446,9 +446,8 @@ fn open_leads_to_another_system_on_a_phone() {
     chromium.touch("Menu");
     chromium.touch_last(&["Menu", "Open"]);
     chromium.survives(builtin::NAMES.len(), "Open");
-    // In a browser, the dialog has fewer rows above the list, so a later system is at this place.
     chromium.touch_last(&["Menu", "Open", "Open Greenhouse"]);
-    chromium.wait_for("/title", |title| title.contains(": ") && !title.starts_with("Dual board"));
+    chromium.wait_for("/title", |title| title.starts_with("Greenhouse: "));
 }
 
 #[test]

@@ -1,9 +1,12 @@
 //! The scenarios and lessons that are compiled into the program, so that it runs from any folder.
 //! Their files are in the crate `twinboard-broker-configs`.
 
+/// The scenario that opens unless another one is named.
+pub const DUAL_BOARD: &str = "dual-board";
+
 /// The names of the built-in scenarios.
 pub const NAMES: &[&str] = &[
-    "dual-board",
+    DUAL_BOARD,
     "greenhouse",
     "counting",
     "redundant-tree",

@@ -82,7 +82,7 @@ impl Windows {
 
     /// The arguments with which `run` plays the same system; none for a single program.
     pub(super) fn words_of_run(&self) -> Option<Vec<String>> {
-        let system = self.scenario.scenario.as_deref().unwrap_or(builtin::NAMES[0]);
+        let system = self.scenario.scenario.as_deref().unwrap_or(builtin::DUAL_BOARD);
         let engines = self.scenario_args.engine.iter();
         let engines = engines.flat_map(|engine| ["--engine".to_owned(), engine.to_string()]);
         let words = ["run", system].map(str::to_owned).into_iter().chain(engines);

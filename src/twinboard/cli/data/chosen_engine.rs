@@ -18,7 +18,8 @@ struct Stored {
 
 impl DataRoot {
     pub(in crate::cli) fn note_choice(&self, choice: &Choice) {
-        if choice.mode == Mode::Real && choice.scenario == builtin::NAMES[0] && !choice.is_return {
+        if choice.mode == Mode::Real && choice.scenario == builtin::DUAL_BOARD && !choice.is_return
+        {
             let engine = choice.engine.as_ref().map(ToString::to_string);
             json::write(&self.path.join(FILE), &Stored { engine });
         }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, Sender, bounded};
 use eframe::{Frame, Storage};
 use egui::{Context, DroppedFileHandle, Ui, Visuals};
+use twinboard_configuration::conf::builtin;
 use twinboard_configuration::conf::scenario::lesson::LESSON_FILE;
 use twinboard_configuration::files::discover::Choices;
 use twinboard_configuration::files::folder::Folder;
@@ -36,8 +37,6 @@ use crate::gui::texts::event_text::Level;
 use crate::gui::widgets::dialog;
 use crate::gui::widgets::job::FRAME_TIME;
 
-/// The scenario of the first visit.
-const FIRST_SCENARIO: &str = "dual-board";
 /// The time between two saves of the run that is shown.
 const SAVE_INTERVAL: Duration = Duration::from_secs(2);
 /// The storage keys for the run that is shown, the unsaved systems, whether its time passes, the zoom, and the lessons
@@ -140,7 +139,7 @@ impl Page {
         }
         let mut page = match stored {
             Some(spec) => open(spec, &drafts)?,
-            None => open(builtin_run(FIRST_SCENARIO, Mode::Simulated)?, &closed_drafts)?,
+            None => open(builtin_run(builtin::DUAL_BOARD, Mode::Simulated)?, &closed_drafts)?,
         };
         if stored_string(PLAYS).is_some() {
             page.controller.play();
@@ -496,9 +495,14 @@ mod tests {
 
         /// The page after a reload.
         fn reloaded(&mut self) -> Self {
+            self.left_for("http://localhost/")
+        }
+
+        /// The page at another address, in the same browser.
+        fn left_for(&mut self, address: &str) -> Self {
             let mut storage = fixtures::MemoryStorage::default();
             eframe::App::save(self.harness.state_mut(), &mut storage);
-            Self::with_storage("http://localhost/", Some(&storage))
+            Self::with_storage(address, Some(&storage))
         }
 
         fn with_storage(address: &str, storage: Option<&dyn Storage>) -> Self {
@@ -710,7 +714,7 @@ mod tests {
 
     #[test]
     fn a_link_from_another_version_is_opened_with_a_warning() {
-        let spec = builtin_run(FIRST_SCENARIO, Mode::Simulated).expect("a scenario");
+        let spec = builtin_run(builtin::DUAL_BOARD, Mode::Simulated).expect("a scenario");
         let spec = RunSpec { checksum: Some(1), ..spec };
         let run = spec.to_compact_string().expect("a string");
         let mut page = TestPage::open(&format!("http://localhost/#{run}"));
@@ -738,9 +742,7 @@ mod tests {
     fn a_damaged_link_keeps_the_stored_run() {
         let mut page = TestPage::open("http://localhost/");
         page.click("Click sensor 2 of Card 1 monitor");
-        let mut storage = fixtures::MemoryStorage::default();
-        eframe::App::save(page.harness.state_mut(), &mut storage);
-        let mut page = TestPage::with_storage("http://localhost/#tb1:damaged", Some(&storage));
+        let mut page = page.left_for("http://localhost/#tb1:damaged");
         page.harness.run_steps(40);
         assert!(page.shows("this link cannot be opened"));
         assert!(page.shows("Global display shows sensor 2 as KO"));
@@ -786,7 +788,7 @@ mod tests {
 
     #[test]
     fn a_link_to_an_edited_system_is_marked_but_is_no_draft_until_the_next_edit() {
-        let mut folder = Folder::builtin(FIRST_SCENARIO).expect("built in");
+        let mut folder = Folder::builtin(builtin::DUAL_BOARD).expect("built in");
         let conf = folder.files.get_mut("board2.conf").expect("a config file");
         *conf = conf.replace("card1 in 2", "card1 in 1");
         let run =
@@ -800,7 +802,7 @@ mod tests {
 
     #[test]
     fn a_draft_that_was_stored_without_its_original_keeps_its_label() {
-        let mut folder = Folder::builtin(FIRST_SCENARIO).expect("built in");
+        let mut folder = Folder::builtin(builtin::DUAL_BOARD).expect("built in");
         folder.files.get_mut("board2.conf").expect("a config file").push_str("# mine\n");
         let draft =
             format!("(label: \"Unsaved, old\", name: \"dual-board\", files: {:?})", folder.files);

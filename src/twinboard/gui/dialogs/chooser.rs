@@ -7,14 +7,12 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use egui::{ThemePreference, Ui};
-use twinboard_configuration::conf::Engine;
+use twinboard_configuration::conf::{Engine, builtin};
 use twinboard_configuration::files::folder::Folder;
 
 use super::lessons::{LessonChoice, Lessons};
 use super::systems::{self, Systems};
 use crate::gui::widgets::{IN_BROWSER, dialog};
-
-const DUAL_BOARD: &str = "dual-board";
 
 /// The scenarios that can be opened.
 #[derive(Clone)]
@@ -35,6 +33,13 @@ pub(crate) struct Scenarios {
     pub added_lessons: Vec<String>,
     /// Opens one of the added lessons.
     pub open_lesson: fn(&str),
+}
+
+impl Scenarios {
+    /// Whether a web page offers them. It has no paths, and only simulated time.
+    pub(super) fn are_in_page(&self) -> bool {
+        self.choose_folder.is_some()
+    }
 }
 
 /// What the user wants to open next.
@@ -143,7 +148,7 @@ impl Chooser {
 
     pub(crate) fn return_to_dual_board(&mut self) {
         let mode = if IN_BROWSER { Mode::Simulated } else { Mode::Real };
-        self.chosen = Some((DUAL_BOARD.to_owned(), mode));
+        self.chosen = Some((builtin::DUAL_BOARD.to_owned(), mode));
         self.is_return = true;
     }
 
@@ -212,7 +217,7 @@ impl Chooser {
         let lessons = self.lessons.as_mut()?;
         let scenarios = self.scenarios.as_mut()?;
         let shown = dialog::show(ui, "Lessons", dialog::LARGE, |ui| lessons.show(ui, scenarios));
-        let runs_dual_board = lessons.running == DUAL_BOARD;
+        let runs_dual_board = lessons.running == builtin::DUAL_BOARD;
         let opens =
             matches!(shown.inner, Some(LessonChoice::BuiltIn(_) | LessonChoice::DualBoard(_)));
         if shown.is_closed || opens {

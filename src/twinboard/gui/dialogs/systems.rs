@@ -37,7 +37,6 @@ const PICTURE: egui::Vec2 = vec2(96.0, 64.0);
 const CARD_WIDTH: f32 = 380.0;
 /// This many drafts are listed at first. Each reset of an edited system adds one.
 const FIRST_DRAFTS: usize = 4;
-const DUAL_BOARD: &str = "dual-board";
 
 #[derive(Debug)]
 pub(super) struct Systems {
@@ -123,7 +122,7 @@ impl Systems {
         Self {
             cards: Vec::new(),
             previews: Some(Job::new(cards())),
-            mode: if IN_BROWSER { Mode::Simulated } else { Mode::Real },
+            mode: if scenarios.are_in_page() { Mode::Simulated } else { Mode::Real },
             offers_engines,
             chosen_engine: None,
             folder: String::new(),
@@ -148,7 +147,7 @@ impl Systems {
         scenarios: &Scenarios,
         discarded: &mut Vec<String>,
     ) -> Option<(String, Mode)> {
-        if !IN_BROWSER {
+        if !scenarios.are_in_page() {
             ui.horizontal_wrapped(|ui| {
                 button::choices(
                     ui,
@@ -186,7 +185,7 @@ impl Systems {
             }
             let Some(path) = folder else { return built_in };
             // A browser's draft and the empty system have no folder that could be checked.
-            if scenarios.choose_folder.is_some() || path == builtin::EMPTY {
+            if scenarios.are_in_page() || path == builtin::EMPTY {
                 return Some((path, self.mode));
             }
             match check(scenarios, &path, self.mode) {
@@ -221,7 +220,7 @@ impl Systems {
             if Button::new("New system").icon(Icon::Plus).hint(hint).clicked(ui) {
                 chosen = Some(builtin::EMPTY.to_owned());
             }
-            if scenarios.choose_folder.is_none() {
+            if !scenarios.are_in_page() {
                 let edit = controls::field(
                     ui,
                     &mut self.folder,
@@ -239,7 +238,8 @@ impl Systems {
                 }
             }
         });
-        let private = if IN_BROWSER { " The files do not leave this browser." } else { "" };
+        let private =
+            if scenarios.are_in_page() { " The files do not leave this browser." } else { "" };
         controls::remark(
             ui,
             format!(
@@ -335,7 +335,7 @@ async fn cards() -> Vec<Card> {
     for name in builtin::NAMES {
         cards.extend(Card::new(name));
         end_slice().await;
-        if *name == DUAL_BOARD && !IN_BROWSER {
+        if *name == builtin::DUAL_BOARD && !IN_BROWSER {
             cards.extend(Card::new(name).map(Card::on_rumqttd));
         }
     }

@@ -195,7 +195,7 @@ fn paint_tiles(ui: &Ui, layout: &Layout, row: &Row, response: &Response, clock: 
         let cell = vec2(text::times(index % columns), text::times(index / columns));
         let rect = Rect::from_min_size(corner + cell * step, step - Vec2::splat(space::XS));
         let face = SensorFace {
-            is_before_last_change: false,
+            has_newer_event: false,
             text_sizes: None,
             sensor: &flat(sensor),
             clock,
