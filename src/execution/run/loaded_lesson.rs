@@ -237,7 +237,10 @@ mod tests {
         for (name, _) in builtin::LESSONS {
             let loaded = load(name);
             for (part, extras) in loaded.lesson.parts.iter().zip(&loaded.extras) {
-                let Some(task) = &part.task else { continue };
+                let Some(task) = &part.task else {
+                    assert_eq!((*name, part.title.as_str()), ("restoring", "In short"));
+                    continue;
+                };
                 let is_played = task.engine.is_none() && !matches!(task.answer, Answer::Change(_));
                 assert!(
                     extras.hint.is_some() && extras.otherwise.is_some() == is_played,

@@ -513,8 +513,9 @@ impl Clients {
         // Clients without an id look alike, so none of several is known to have had any subscription.
         let alike =
             self.all.values_mut().filter(|old| new.is_anonymous() && old.client.continues_as(&new));
-        if let all @ [_, _, ..] = &mut alike.collect::<Vec<_>>()[..] {
-            for old in all {
+        let alike: Vec<_> = alike.collect();
+        if alike.len() > 1 {
+            for old in alike {
                 old.client.subscriptions = Arc::default();
             }
         }

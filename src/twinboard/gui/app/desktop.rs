@@ -150,8 +150,8 @@ impl App {
     }
 }
 
-/// Sets the theme that the environment variable [`THEME`] names, if it names one, and the
-/// same for *A+* and [`ENLARGED`].
+/// Takes *A+* from the environment variable [`ENLARGED`], and the theme from [`THEME`]. Without
+/// its variable, each stays as it was stored.
 fn set_first_look(ctx: &Context) {
     if std::env::var(ENLARGED).is_ok_and(|wanted| wanted.parse() == Ok(!theme::is_enlarged(ctx))) {
         theme::toggle_enlarged(ctx);

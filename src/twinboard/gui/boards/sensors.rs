@@ -9,7 +9,7 @@ use twinboard_messaging::program::state::DoubtReason;
 
 use super::foot;
 use super::program_window::{self, ProgramWindow};
-use super::sensor::{SensorFace, TextSizes, is_before_last_change};
+use super::sensor::{SensorFace, TextSizes, has_newer_event};
 use crate::gui::context::outbox::Outbox;
 use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::{Sizes, space};
@@ -203,7 +203,7 @@ fn show_group(
             old_since: window.old_since(sensor),
             accuracy: &window.accuracy(sensor),
             runs: true,
-            is_before_last_change: is_before_last_change(&window.program.state, sensor),
+            has_newer_event: has_newer_event(&window.program.state, sensor),
             sizes: tiles.sizes,
             text_sizes: Some(tiles.texts),
         };

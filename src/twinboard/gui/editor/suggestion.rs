@@ -76,7 +76,7 @@ impl Suggestion {
         Some(Self::DeleteRetained(sender.name.clone(), topics))
     }
 
-    /// Whether it completes the edit. The others are side trips, so their buttons are not blue.
+    /// Whether it completes the edit. Only then is its button blue; the other offers are optional.
     pub(crate) fn is_next_step(&self) -> bool {
         matches!(self, Self::Tile(..))
     }

@@ -90,6 +90,7 @@ impl Lab {
         }
         let has_changed_files = self.editor.reset(outbox);
         if is_simulated {
+            // A fresh start always plays, also after a paused run.
             outbox.send(Command::RunControl(RunControl::Play));
         }
         let has_changed_files = has_changed_files?;

@@ -132,7 +132,7 @@ impl BoardCard {
         look: Look,
         obstacles: impl Iterator<Item = Rect>,
     ) {
-        if self.guests.is_empty() || look.detail == Detail::Tile || look.is_upright {
+        if self.guests.is_empty() || look.detail == Detail::Tile || look.is_upright() {
             return;
         }
         let below = obstacles.filter(|other| {
@@ -142,7 +142,7 @@ impl BoardCard {
         while let Some(guest) = self.guests.first() {
             let head = rect.shrink2(vec2(look.padding(), 0.0)).with_max_y(rect.top() + look.head());
             let above = places.last().copied().unwrap_or(head);
-            let height = if look.is_diagram {
+            let height = if look.is_diagram() {
                 diagram::program_height(
                     ui,
                     guest,
@@ -159,7 +159,7 @@ impl BoardCard {
             if bottom > floor.max(rect.bottom()) {
                 break;
             }
-            if look.is_diagram {
+            if look.is_diagram() {
                 // The wire of each program must reach the broker.
                 places[0].max.y += bottom - rect.bottom();
             }
@@ -238,7 +238,7 @@ impl BoardCard {
         } else if !self.guests.is_empty() {
             self.show_guests_button(canvas, beside);
         }
-        if look.is_diagram {
+        if look.is_diagram() {
             diagram::show_nodes(canvas, &self.nodes, places);
         } else {
             for (node, place) in self.nodes.iter().zip(places) {

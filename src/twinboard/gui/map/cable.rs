@@ -291,7 +291,7 @@ impl CableCard {
 
     pub(super) fn height(&self, look: Look, width: f32) -> f32 {
         let look = look.of_cable();
-        if look.is_upright {
+        if look.is_upright() {
             let rules = text::times(self.rules.len().min(MAX_RULES)) * rule::narrow_height(look);
             return Self::head_height(look) + look.sizes.line() + rules + space::XS;
         }
@@ -324,7 +324,7 @@ impl CableCard {
     fn foot_height(&self, look: Look) -> f32 {
         if self.can_edit
             && look.detail >= Detail::Brief
-            && !look.is_upright
+            && !look.is_upright()
             && !self.rules.is_empty()
         {
             look.sizes.target
@@ -341,11 +341,11 @@ impl CableCard {
     }
 
     fn head_height(look: Look) -> f32 {
-        if look.is_upright {
+        if look.is_upright() {
             // The title, the state and each button have a line of their own.
             return look.head() + look.sizes.line() + 2.0 * (look.sizes.control + 2.0);
         }
-        if look.is_diagram {
+        if look.is_diagram() {
             // The buttons are below the title.
             return look.head() + look.sizes.control + 2.0;
         }
@@ -374,13 +374,13 @@ impl CableCard {
         let mut room = rect.shrink2(vec2(look.padding(), 0.0));
         let mut head = take_top(&mut room, Self::head_height(look));
         let mut second_line = take_top(&mut room, look.sizes.line());
-        if look.is_upright {
+        if look.is_upright() {
             self.show_kind(canvas, take_top(&mut head, look.head()));
             self.show_state(canvas, take_top(&mut head, look.sizes.line()));
             if !self.is_remote {
                 self.show_buttons(canvas, head);
             }
-        } else if look.is_diagram {
+        } else if look.is_diagram() {
             let title = take_top(&mut head, look.head());
             self.show_state(canvas, self.show_kind(canvas, title));
             if !self.is_remote {
@@ -406,7 +406,7 @@ impl CableCard {
         for (index, rule) in self.rules.iter().enumerate().take(MAX_RULES) {
             let id = canvas.id(&part).with(index);
             let shown = ShownRule { rule, ends, direction, works: self.condition.works() };
-            if look.is_upright {
+            if look.is_upright() {
                 shown.show_narrow(canvas, id, take_top(&mut room, rule::narrow_height(look)));
             } else if let Some(switch) =
                 row.show(canvas, id, &shown, take_top(&mut room, row.height()))
@@ -486,7 +486,7 @@ impl CableCard {
         let colour = event_text::state_colour(canvas.palette, *level);
         let room = room.with_min_x(room.left() + space::M + 2.0);
         let sizes = canvas.look.sizes;
-        let font = if canvas.look.is_upright { sizes.small_font() } else { sizes.font() };
+        let font = if canvas.look.is_upright() { sizes.small_font() } else { sizes.font() };
         canvas.text(room, texts, font, colour)
     }
 
@@ -499,10 +499,11 @@ impl CableCard {
     fn show_buttons(&self, canvas: &mut Canvas<'_>, room: Rect) -> Rect {
         let Canvas { ui, look, .. } = *canvas;
         let cut = cable_buttons::cut(ui, &self.name, self.condition == Condition::Cut, look.sizes);
-        let for_kind = if look.is_diagram { 0.0 } else { look.sizes.text * KIND_WIDTH };
+        let for_kind = if look.is_diagram() { 0.0 } else { look.sizes.text * KIND_WIDTH };
         let mut buttons = Vec::new();
         if self.offers_slow_motion(canvas) {
-            let beside = if look.is_upright { 0.0 } else { cut.size(ui).x + space::XS + for_kind };
+            let beside =
+                if look.is_upright() { 0.0 } else { cut.size(ui).x + space::XS + for_kind };
             let width = room.width() - beside;
             buttons.push(cable_buttons::slow_motion(
                 ui,
@@ -514,9 +515,9 @@ impl CableCard {
         }
         buttons.push(cut);
         let width = button::row_width(ui, &buttons);
-        let row = if look.is_diagram { room.with_max_x(room.left() + width) } else { room };
+        let row = if look.is_diagram() { room.with_max_x(room.left() + width) } else { room };
         let id = canvas.id(&Selection::Cable(self.id.clone())).with("buttons");
-        let mut responses = if look.is_upright {
+        let mut responses = if look.is_upright() {
             let mut rest = room;
             let column = buttons.into_iter().enumerate().map(|(index, button)| {
                 let line = take_top(&mut rest, look.sizes.control + 2.0);

@@ -175,7 +175,7 @@ impl Canvas<'_> {
         let boards_on_network = places.boards.iter().take(cards.taps.len());
         let network_room =
             boards_on_network.map(|board| board.with_min_y(board.top() - network::HEIGHT));
-        let filled: Vec<_> = if self.look.is_diagram {
+        let filled: Vec<_> = if self.look.is_diagram() {
             diagram::filled_places(places)
         } else {
             places.cards().collect()
@@ -185,9 +185,9 @@ impl Canvas<'_> {
         // The widths are tried in this order: that of a board, a narrow one, two boards, the view.
         // The room below the diagram is wide and low, so there the text may also follow the title in its line.
         let column = places.boards.first().map_or(0.0, Rect::width).min(sizes.text * 34.0);
-        let column = if self.look.is_diagram { diagram::label_width(places) } else { column };
+        let column = if self.look.is_diagram() { diagram::label_width(places) } else { column };
         let widths = [column, sizes.text * 16.0, 2.0 * column, view.width()];
-        let one_line = self.look.is_diagram.then_some((view.width(), ". "));
+        let one_line = self.look.is_diagram().then_some((view.width(), ". "));
         for (width, separator) in widths.map(|width| (width, "\n")).into_iter().chain(one_line) {
             let text_width = width.min(view.width()) - 2.0 * PADDING.x - close_width;
             let galley = self.callout_text(callout, separator, text_width);

@@ -24,6 +24,17 @@ pub(super) enum Switches {
     Shown,
 }
 
+/// How the cards stand on the map.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Form {
+    /// Each board is a column of cards.
+    Boards,
+    /// The [diagram](super::diagram), with the programs beside their brokers.
+    Diagram,
+    /// The diagram with the programs above their brokers.
+    UprightDiagram,
+}
+
 /// The amount of detail and the scale that all cards share in one frame.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Look {
@@ -32,10 +43,7 @@ pub(super) struct Look {
     /// More than 1 on a map that has room to spare.
     pub scale: f32,
     pub sizes: Sizes,
-    /// Whether the cards are those of the [diagram](super::diagram).
-    pub is_diagram: bool,
-    /// Whether that diagram has the programs above their brokers.
-    pub is_upright: bool,
+    form: Form,
 }
 
 impl Look {
@@ -44,26 +52,35 @@ impl Look {
         let has_room = detail == Detail::Full && !sizes.is_touch();
         let switches = if has_room { Switches::Shown } else { Switches::Hidden };
         let sizes = sizes.scaled(scale);
-        Self { detail, switches, scale, sizes, is_diagram: false, is_upright: false }
+        Self { detail, switches, scale, sizes, form: Form::Boards }
     }
 
     /// A look for the diagram, where the detail decides only how large the tiles are.
     pub(super) fn of_diagram(detail: Detail, scale: f32, sizes: Sizes) -> Self {
-        Self { switches: Switches::Shown, is_diagram: true, ..Self::new(detail, scale, sizes) }
+        Self { switches: Switches::Shown, form: Form::Diagram, ..Self::new(detail, scale, sizes) }
     }
 
     /// The same for the upright diagram, which has no room for switches.
     pub(super) fn upright(detail: Detail, sizes: Sizes) -> Self {
         Self {
             switches: Switches::Hidden,
-            is_upright: true,
+            form: Form::UprightDiagram,
             ..Self::of_diagram(detail, 1.0, sizes)
         }
     }
 
+    /// Whether the cards are those of the diagram, upright or not.
+    pub(super) fn is_diagram(self) -> bool {
+        self.form != Form::Boards
+    }
+
+    pub(super) fn is_upright(self) -> bool {
+        self.form == Form::UprightDiagram
+    }
+
     /// The look of a cable's card. In the diagram, that is as high as the boards, and shows everything.
     pub(super) fn of_cable(self) -> Self {
-        if self.is_diagram { Self { detail: Detail::Full, ..self } } else { self }
+        if self.is_diagram() { Self { detail: Detail::Full, ..self } } else { self }
     }
 
     /// Looks with a higher rank are tried first.
@@ -86,15 +103,15 @@ impl Look {
 
     /// The distance of a card's content from its left and right edge.
     pub(super) fn padding(self) -> f32 {
-        if self.is_upright {
+        if self.is_upright() {
             return space::XS;
         }
-        if self.detail >= Detail::Brief && !self.is_diagram { space::M } else { space::S }
+        if self.detail >= Detail::Brief && !self.is_diagram() { space::M } else { space::S }
     }
 
     /// The distance between the parts of a card, and below the last one.
     pub(super) fn gap(self) -> f32 {
-        if self.detail == Detail::Full && !self.is_diagram { space::S } else { space::XS }
+        if self.detail == Detail::Full && !self.is_diagram() { space::S } else { space::XS }
     }
 
     /// The height of a title with buttons beside it.

@@ -241,7 +241,7 @@ impl Map {
                 Vec::new()
             };
             cards.seat_guests(ui, &mut places, &wires, all);
-            let routes = if places.look.is_diagram {
+            let routes = if places.look.is_diagram() {
                 diagram::routes(ui, &cards, &places)
             } else {
                 routes::routes(&cards, &places, &wires)

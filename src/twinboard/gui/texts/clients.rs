@@ -71,8 +71,9 @@ impl<'a> OutsideClient<'a> {
         }
         let without_id =
             |client: &&mut Self| !client.is_gone() && client.seen.is_some_and(Client::is_anonymous);
-        if let all @ [_, _, ..] = &mut found.iter_mut().filter(without_id).collect::<Vec<_>>()[..] {
-            for (number, client) in (1..).zip(all) {
+        let anonymous: Vec<_> = found.iter_mut().filter(without_id).collect();
+        if anonymous.len() > 1 {
+            for (number, client) in (1..).zip(anonymous) {
                 client.number = Some(number);
             }
         }

@@ -30,7 +30,7 @@ pub(crate) struct SensorFace<'a> {
     /// Whether its program runs. Otherwise it is grey, and shows no state.
     pub runs: bool,
     /// Whether its program has done something since. That ends the notes "restored" and "was queued".
-    pub is_before_last_change: bool,
+    pub has_newer_event: bool,
     pub sizes: Sizes,
     /// The sizes of large, centred texts, as in a program's window. A small tile has none of its own.
     pub text_sizes: Option<TextSizes>,
@@ -182,7 +182,7 @@ impl SensorFace<'_> {
 
     /// Where a broker had kept the message with the state, if it had.
     fn kept(&self) -> Option<Kept> {
-        self.sensor.message.as_ref()?.kept.filter(|_| !self.is_before_last_change)
+        self.sensor.message.as_ref()?.kept.filter(|_| !self.has_newer_event)
     }
 
     /// The note below the state: what is wrong with it, or else where it comes from. A state that
@@ -209,7 +209,7 @@ impl SensorFace<'_> {
         match (self.sensor.origin?.0, self.kept()) {
             (_, Some(Kept::Session)) => note(&["was queued", "queued"], false),
             (_, Some(Kept::Retained)) => note(&["restored"], false),
-            (Origin::Restored, None) if self.sensor.of.is_none() && !self.is_before_last_change => {
+            (Origin::Restored, None) if self.sensor.of.is_none() && !self.has_newer_event => {
                 note(&["restored"], false)
             }
             (Origin::Clicked, None) => note(&["clicked"], false),
@@ -219,8 +219,9 @@ impl SensorFace<'_> {
     }
 }
 
-/// Whether another sensor of the program has changed after this one, or, for a received one, any message with states has come since.
-pub(crate) fn is_before_last_change(program: &ProgramState, sensor: &SensorState) -> bool {
+/// Whether another sensor of the program has changed after this one. For a received sensor, any
+/// later message with states counts, too.
+pub(crate) fn has_newer_event(program: &ProgramState, sensor: &SensorState) -> bool {
     let changed_at = |sensor: &SensorState| sensor.origin.map(|(_, at)| at);
     let mut all = program.own_sensors.iter().chain(&program.remote_sensors);
     let confirmed_at =
@@ -265,7 +266,7 @@ mod tests {
                 old_since,
                 accuracy: &Accuracy::Right,
                 runs: true,
-                is_before_last_change: false,
+                has_newer_event: false,
                 sizes,
                 text_sizes: None,
             };

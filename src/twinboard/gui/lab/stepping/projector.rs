@@ -239,7 +239,7 @@ fn show_board(
                     accuracy,
                     runs,
                     sizes,
-                    is_before_last_change: false,
+                    has_newer_event: false,
                     text_sizes: None,
                 };
                 if face.show(ui, id, place, &face.label_in(name)).clicked() && runs {

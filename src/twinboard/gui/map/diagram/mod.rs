@@ -250,7 +250,7 @@ pub(super) fn routes(ui: &Ui, cards: &Cards, places: &Places) -> Routes {
 
 /// What a label must not cover. It may stand on a board, below its programs.
 pub(super) fn filled_places(places: &Places) -> Vec<Rect> {
-    if places.look.is_upright {
+    if places.look.is_upright() {
         return places.cards().collect();
     }
     let mut filled = places.cables.clone();

@@ -108,13 +108,13 @@ impl Wire {
                 lines.push(counted(topics.len() - lines.len(), "more topic"));
             }
             if *purpose == Use::Restore {
-                let is_crowded = look.is_upright && width < MIN_UPRIGHT_WIDTH + 2.0 * ARROW_WIDTH;
+                let is_crowded = look.is_upright() && width < MIN_UPRIGHT_WIDTH + 2.0 * ARROW_WIDTH;
                 lines
                     .insert(0, if is_crowded { "starts from" } else { "restores from" }.to_owned());
             }
             let format = TextFormat::simple(look.sizes.small_font(), Color32::PLACEHOLDER);
             let mut job = LayoutJob::single_section(lines.join("\n"), format);
-            if !look.is_upright {
+            if !look.is_upright() {
                 job.halign = Align::Center;
                 job.wrap.max_width = width - space::S;
                 return ui.painter().layout_job(job);
@@ -131,7 +131,7 @@ impl Wire {
     /// The height that a lane of this width needs.
     pub(super) fn height(&self, ui: &Ui, look: Look, width: f32) -> f32 {
         let heights = self.labels(ui, look, width).into_iter().map(|label| label.size().y);
-        if look.is_upright {
+        if look.is_upright() {
             return heights.fold(space::XL, f32::max) + 2.0;
         }
         heights.map(|height| height + ARROW_HEIGHT).sum::<f32>() + 2.0 * space::S
@@ -147,7 +147,7 @@ impl Wire {
         let arrows = self.uses.iter().zip(labels).map(|((purpose, _), topics)| {
             let start = next;
             next += size(&topics) + vec2(gap, 0.0);
-            let (topics_at, through) = if look.is_upright {
+            let (topics_at, through) = if look.is_upright() {
                 let top = lane.center().y - topics.size().y / 2.0;
                 (pos2(start.x + ARROW_WIDTH, top), pos2(start.x + ARROW_WIDTH / 2.0, top))
             } else {
@@ -187,7 +187,7 @@ impl Wire {
             return;
         }
         let needed = (self.height(ui, look, lane.width()) - space::S).max(space::L + space::S);
-        let height = if look.is_upright { lane.height() } else { needed };
+        let height = if look.is_upright() { lane.height() } else { needed };
         let band = Rect::from_center_size(lane.center(), vec2(lane.width(), height));
         let part = Selection::Cable(CableName::new(node.id.as_str()));
         let name = format!("the connection of {}", node.name);
@@ -222,7 +222,7 @@ impl Wire {
 
 /// The ends of the line across the lane that passes `through` a point: at the program, and at the broker.
 fn ends(look: Look, lane: Rect, through: Pos2, is_broker_left: bool) -> [Pos2; 2] {
-    if look.is_upright {
+    if look.is_upright() {
         return [lane.top(), lane.bottom()].map(|y| pos2(through.x, y));
     }
     let edges =

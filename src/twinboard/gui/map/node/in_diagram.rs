@@ -99,7 +99,7 @@ impl NodeCard {
 
     pub(in crate::gui::map) fn show_program(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let look = canvas.look;
-        if look.is_upright {
+        if look.is_upright() {
             return self.show_upright_program(canvas, rect);
         }
         let mut room = self.show_top(canvas, rect);
@@ -114,7 +114,7 @@ impl NodeCard {
 
     pub(in crate::gui::map) fn show_broker(&self, canvas: &mut Canvas<'_>, rect: Rect) {
         let Canvas { look, palette, .. } = *canvas;
-        if look.is_upright {
+        if look.is_upright() {
             return self.show_upright_broker(canvas, rect);
         }
         let room = self.show_top(canvas, rect);

@@ -35,7 +35,7 @@ use super::board::Sources;
 use super::diagram::Wire;
 use super::line::{self, Line};
 use super::traffic::Received;
-use crate::gui::boards::sensor::is_before_last_change;
+use crate::gui::boards::sensor::has_newer_event;
 use crate::gui::context::truth::Accuracy;
 use crate::gui::parts::queue::Queue;
 use crate::gui::parts::{self, balancer, cluster, http, remote, standby};
@@ -100,8 +100,8 @@ pub(super) struct ShownSensor {
     /// Since when it may be out of date.
     old_since: Option<Duration>,
     pub accuracy: Accuracy,
-    /// See [`SensorFace::is_before_last_change`](crate::gui::boards::sensor::SensorFace::is_before_last_change).
-    is_before_last_change: bool,
+    /// See [`SensorFace::has_newer_event`](crate::gui::boards::sensor::SensorFace::has_newer_event).
+    has_newer_event: bool,
 }
 
 /// What the button of a card does.
@@ -309,7 +309,7 @@ impl NodeCard {
                 state: shown.clone(),
                 old_since,
                 accuracy,
-                is_before_last_change: is_before_last_change(state, shown),
+                has_newer_event: has_newer_event(state, shown),
             }
         });
         self.sensors = sensors.collect();

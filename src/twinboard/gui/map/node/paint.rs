@@ -110,7 +110,7 @@ impl NodeCard {
 
     fn shows_chips(&self, look: Look) -> bool {
         let has_states =
-            look.is_diagram || self.lines.iter().any(|it| matches!(it, Line::Retained(_)));
+            look.is_diagram() || self.lines.iter().any(|it| matches!(it, Line::Retained(_)));
         self.holdings.is_some() && look.detail >= Detail::Brief && !has_states
     }
 

@@ -12,6 +12,11 @@ use crate::gui::style::text::{how_many, times};
 use crate::gui::style::tokens::space;
 
 impl NodeCard {
+    /// The indexes of the program's own sensors, and of those that it receives.
+    pub(super) fn own_and_received(&self) -> (Vec<usize>, Vec<usize>) {
+        (0..self.sensors.len()).partition(|index| self.sensors[*index].state.of.is_none())
+    }
+
     /// The places of the sensors, from the top of `room` down: first the rows of the program's own
     /// sensors, and then those of the received ones. A low diagram, and a low card with
     /// settings for a projector, has all in the order of their places.
@@ -19,10 +24,9 @@ impl NodeCard {
         if self.are_sensors_folded(look) {
             return Vec::new();
         }
-        let (mut own, mut others): (Vec<_>, Vec<_>) =
-            (0..self.sensors.len()).partition(|index| self.sensors[*index].state.of.is_none());
+        let (mut own, mut others) = self.own_and_received();
         let has_settings = self.lines.iter().any(|line| matches!(line, Line::Settings(_)));
-        if (look.is_diagram || has_settings && !look.sizes.is_touch())
+        if (look.is_diagram() || has_settings && !look.sizes.is_touch())
             && look.detail == Detail::Compact
         {
             own.append(&mut others);
@@ -78,14 +82,14 @@ impl NodeCard {
         rect: Rect,
         text_sizes: Option<TextSizes>,
     ) {
-        let ShownSensor { state: sensor, old_since, accuracy, is_before_last_change } = shown;
+        let ShownSensor { state: sensor, old_since, accuracy, has_newer_event } = shown;
         let face = SensorFace {
             sensor,
             clock: &canvas.cx.clock,
             old_since: *old_since,
             accuracy,
             runs: self.runs,
-            is_before_last_change: *is_before_last_change,
+            has_newer_event: *has_newer_event,
             sizes: canvas.look.sizes,
             text_sizes,
         };

@@ -30,8 +30,7 @@ impl NodeCard {
 
     /// The indexes of the sensors in each row of large tiles. Received ones begin a new row.
     fn tile_rows(&self) -> Vec<Vec<usize>> {
-        let (own, received): (Vec<_>, Vec<_>) =
-            (0..self.sensors.len()).partition(|index| self.sensors[*index].state.of.is_none());
+        let (own, received) = self.own_and_received();
         own.chunks(IN_A_ROW).chain(received.chunks(IN_A_ROW)).map(<[_]>::to_vec).collect()
     }
 
