@@ -15,8 +15,6 @@ use egui::{Context, ViewportId};
 use twinboard_configuration::system::{Command, HostName, NodeName};
 use twinboard_execution::world::request::{LiveRequest, Request};
 
-use crate::gui::widgets::IN_BROWSER;
-
 /// How long to wait until a busy world takes the last command.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(5);
 const WORLD_IS_BUSY: &str =
@@ -156,7 +154,7 @@ impl Outbox {
     )]
     pub(crate) fn send_quit(&self) {
         // A page must not wait, and need not: it drops its run together with the windows.
-        if self.world.try_send(Command::Quit.into()).is_ok() || IN_BROWSER {
+        if self.world.try_send(Command::Quit.into()).is_ok() || cfg!(target_arch = "wasm32") {
             return;
         }
         match self.world.send_timeout(Command::Quit.into(), QUIT_TIMEOUT) {
