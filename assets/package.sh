@@ -79,7 +79,7 @@ check_tools() {
 # Copies the README, the manual with its examples, and the licences, into a folder.
 copy_documents() {
     mkdir -p "$1"
-    tar -cf - --exclude=target README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} src/examples \
+    tar -cf - --exclude=target --exclude='*.conf.json' README.md LICENSE-* broker-configs/*/ assets/{manual,pictures} src/examples \
         src/messaging/broker/access/services tests/fixtures/plant tests/programs/lamp.py |
         (cd "$1" && tar -xf -)
     # A package has none of Twinboard's own source code, so the links to it become plain text.

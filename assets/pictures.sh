@@ -58,6 +58,18 @@ picture assets/pictures/simulated-time.png
 kill "${processes[-1]}"
 sleep 1
 
+# The small app: sensors 2 and 5, a restart of card 2, a cut, and three more clicks.
+cp src/examples/mosquitto_bridge.conf "$work"
+cargo build --quiet --example dual_board
+start "${CARGO_TARGET_DIR:-target}/debug/examples/dual_board" "$work/mosquitto_bridge.conf"
+sleep 4
+for place in "185 200" "630 300" "505 78" "505 78" "60 452" "45 200" "325 200" "490 300"; do
+    click "${place% *}" "${place#* }" 1
+done
+picture src/examples/screen.png -crop 1342x680+10+25
+kill "${processes[-1]}"
+sleep 1
+
 # The other systems, this many seconds after "Play demo".
 for shot in redundant-tree:22 cluster:16 gateway:19 primary-backup:42; do
     start "$program" "${shot%:*}" --data "$work/systems"

@@ -1,39 +1,38 @@
-//! The global display. It shows the six sensors in `sensors/all`, and publishes no states.
+//! The global display. It shows the sensors in `sensors/all`, and publishes no states.
 
 use rumqttc::QoS;
-use shared::{ALL_SENSORS, Board, Event, Outcome, States, mqtt};
+use shared::{Board, Event, Outcome, Program, Session, States, all_sensors, restore};
 
 const QOS: QoS = QoS::ExactlyOnce;
 
+pub const PROGRAM: Program =
+    Program { title: "Global display", id: "global_display", sensors: &[], run };
+
 fn main() {
-    shared::run("Global display", &[], display);
+    shared::run_alone(PROGRAM, 1884);
 }
 
-fn display(board: &Board) -> Outcome {
-    let mut options = mqtt::options("global_display", 1884)?;
-    let mut states = States::unknown(ALL_SENSORS);
-    board.show(&states);
-
+fn run(board: &Board) -> Outcome {
     // 1. Restore from the retained `sensors/all`.
-    if let Some(all) = mqtt::read_retained(&options, "sensors/all", board)? {
-        states.update(ALL_SENSORS, &all);
-    }
+    let mut states = States::unknown(&all_sensors());
+    board.show(&states);
+    restore(board, "sensors/all", &mut states)?;
 
     // 2. Open a persistent session: it brings the messages that this program has missed.
-    options.set_clean_session(false);
-    let client = mqtt::connect(options, board);
+    let mut session = Session::open(board);
 
     // 3. Handle one event after the other.
     loop {
         board.show(&states);
-        match board.next_event()? {
+        match session.next_event()? {
             // The broker may have lost its data, so subscribe after each connection.
-            Event::Connected => client.subscribe("sensors/all", QOS)?,
+            Event::Connected { .. } => session.subscribe("sensors/all", QOS)?,
             Event::Message(message) if message.topic == "sensors/all" => {
                 let Some(all) = board.read(&message) else { continue };
-                states.update(ALL_SENSORS, &all);
+                states.update(&all_sensors(), &all);
             }
             Event::Message(_) | Event::Click(_) => {}
+            Event::Stop => return session.close(),
         }
     }
 }

@@ -3,13 +3,9 @@
 //!
 //! `cargo test` builds them. Before `cargo test --test integration`, run `cargo build --examples`.
 
-use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Stdio;
 
-use crossbeam_channel::{Receiver, Sender};
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{self, Action, CableName, NodeName};
 use twinboard_execution::run::story::{Fate, Subject};
@@ -23,80 +19,13 @@ use twinboard_messaging::cable::CableCommand;
 use twinboard_messaging::mqtt::QoS;
 
 use crate::common::client::{Client, ClientEvent};
+use crate::common::example::{Example, Subscriber, command, path_of};
 use crate::common::process::{Process, free_port};
 use crate::common::world::{BRIDGE, CARD1, DISPLAY, World, broker, dual_board_on, sensor};
 
 const CARD2: &str = "card2_monitor";
 const ALL: [&str; 3] = [CARD1, CARD2, DISPLAY];
 const ENGINES: [&str; 2] = ["native", "rumqttd"];
-/// The longest wait for a line that must come.
-const TIMEOUT: Duration = Duration::from_mins(1);
-
-fn path_of(example: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_BIN_EXE_twinboard")).with_file_name("examples");
-    let path = folder.join(example).with_extension(std::env::consts::EXE_EXTENSION);
-    assert!(path.exists(), "run `cargo build --examples` to build {}", path.display());
-    path
-}
-
-/// A command that finds no display, and no broker of the user's shell.
-fn command(program: impl AsRef<Path>) -> Command {
-    let mut command = Command::new(program.as_ref());
-    for name in ["DISPLAY", "WAYLAND_DISPLAY", "WAYLAND_SOCKET", "MQTT_HOST", "MQTT_PORT"] {
-        command.env_remove(name);
-    }
-    command
-}
-
-/// An example that runs as if in a terminal.
-struct Example {
-    child: Child,
-    /// Both its output and its errors.
-    lines: Receiver<String>,
-}
-
-impl Example {
-    fn start(name: &str, port: impl std::fmt::Display) -> Self {
-        fn forward(from: impl std::io::Read + Send + 'static, to: Sender<String>) {
-            let lines = BufReader::new(from).lines().map_while(Result::ok);
-            std::thread::spawn(move || lines.map(|line| to.send(line)).all(|sent| sent.is_ok()));
-        }
-        let mut command = command(path_of(name));
-        command.env("MQTT_PORT", port.to_string());
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the example starts");
-        let (sender, lines) = crossbeam_channel::unbounded();
-        forward(child.stdout.take().expect("a pipe"), sender.clone());
-        forward(child.stderr.take().expect("a pipe"), sender);
-        Self { child, lines }
-    }
-
-    fn type_line(&mut self, line: &str) {
-        writeln!(self.child.stdin.as_mut().expect("a pipe"), "{line}").expect("it reads");
-    }
-
-    /// Waits for the next line with this text, and returns the lines before it.
-    #[track_caller]
-    fn wait_for(&self, text: &str) -> Vec<String> {
-        let deadline = Instant::now() + TIMEOUT;
-        let mut before = Vec::new();
-        while let Ok(line) = self.lines.recv_deadline(deadline) {
-            if line.contains(text) {
-                return before;
-            }
-            before.push(line);
-        }
-        panic!("no line with `{text}` in {before:#?}");
-    }
-}
-
-impl Drop for Example {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        let _ = self.child.kill();
-        self.child.wait().expect("it ends");
-    }
-}
 
 /// Plays the dual board's script with these examples, as after *Replace* in the Lab.
 fn check_script(examples: &[&str], engine: &str) {
@@ -387,7 +316,7 @@ fn publish_unretained(client: &mut Client, is_5_ok: bool) {
     client.publish("sensors/all", &payload, QoS::AtMostOnce, false).expect("it publishes");
 }
 
-/// The experiment of the examples' README.
+/// The experiment of the examples' README, in the Lab.
 #[test]
 fn the_lab_names_the_state_that_a_client_loses_without_the_retain_flag() {
     let data = tempfile::tempdir().expect("a folder");
@@ -517,13 +446,32 @@ fn a_cut_before_a_pubrel_costs_one_connection() {
     world.end();
 }
 
+/// Each message of a burst comes back when the states are already newer. That is no junk to correct.
+#[test]
+fn a_burst_of_clicks_gives_one_message_each() {
+    let data = tempfile::tempdir().expect("a folder");
+    let mut world = World::start(dual_board_on(&[]), data.path());
+    world.wait_until_agreed();
+    let mut example = take_over(&mut world, CARD1);
+    example.wait_for("Online");
+    example.type_line("3");
+    world.wait_until_shows(DISPLAY, 3, false);
+    let mut outside = Subscriber::new(address_of(&world, "board1").port(), "sensors/card1");
+    outside.expect(&["oox"]);
+    example.type_line(&["1"; 20].join("\n"));
+    outside.expect(&["xox", "oox"].repeat(10));
+    example.type_line("2");
+    outside.expect(&["oxx"]);
+    world.end();
+}
+
 #[test]
 fn the_examples_use_nothing_of_twinboard() {
     let manifest: toml::Table =
         include_str!("../../src/examples/Cargo.toml").parse().expect("TOML");
     let dependencies = manifest["dependencies"].as_table().expect("a table");
     let names: Vec<_> = dependencies.keys().collect();
-    assert_eq!(names, ["crossbeam-channel", "eframe", "egui", "rumqttc", "serde_json"]);
+    assert_eq!(names, ["crossbeam-channel", "eframe", "egui", "rumqttc", "rumqttd", "serde_json"]);
     // A copy of the folder has no workspace to inherit from.
     assert!(!manifest.to_string().contains("workspace"));
 }

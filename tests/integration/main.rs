@@ -57,6 +57,7 @@ mod rumqttd_starts;
 mod scripts;
 mod secrets;
 mod sim;
+mod small_app;
 mod standby;
 mod store_trouble;
 mod switches;

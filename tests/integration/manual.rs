@@ -138,7 +138,7 @@ fn each_link_leads_to_a_file_and_a_heading_and_the_index_has_each_page() {
     for name in pages.iter().filter_map(|page| page.file_name()?.to_str()) {
         assert!(name == "README.md" || index.contains(&format!("]({name})")), "{name}");
     }
-    pages.push(root().join("README.md"));
+    pages.extend(["README.md", "src/examples/README.md"].map(|page| root().join(page)));
     let systems = std::fs::read_dir(root().join("broker-configs")).expect("a folder");
     let readmes = systems.map(|own| own.expect("a folder").path().join("README.md"));
     pages.extend(readmes.filter(|readme| readme.exists()));

@@ -1,100 +1,139 @@
 //! What the three programs share. A program has three threads, and one channel of [`Event`]s:
 //!
 //! ```text
-//! window or terminal --- Click ---------------> the program's loop ---> Board::show
-//! mqtt::connect -------- Connected, Message -->                    ---> client.publish
+//! window or terminal --- Click, Stop ---------> the program's loop ---> Board::show
+//! its connection ------- Connected, Message -->                    ---> Session::publish
 //! ```
 
-pub mod mqtt;
+mod mqtt;
 mod states;
 mod terminal;
-mod window;
+pub mod window;
+pub mod workarounds;
 
 use std::error::Error;
+use std::fmt::Display;
 use std::io::{self, IsTerminal};
-use std::{process, thread};
+use std::sync::Arc;
+use std::{env, panic, process, thread};
 
 use crossbeam_channel::{Receiver, Sender};
-use rumqttc::Publish;
+use egui::{Context, ViewportId, mutex::Mutex};
+use rumqttc::{MqttOptions, Publish};
 
-pub use states::{ALL_SENSORS, Click, States};
+pub use mqtt::{Session, erase_session, restore};
+pub use states::{CARD1_SENSORS, CARD2_SENSORS, Click, States, all_sensors};
 use window::Screen;
 
 /// The result of something that can fail with any error.
 pub type Outcome<T = ()> = Result<T, Box<dyn Error>>;
 
+#[derive(Clone, Copy)]
+pub struct Program {
+    pub title: &'static str,
+    /// Its client id, by which the broker finds its session.
+    pub id: &'static str,
+    /// The sensors that the user can toggle.
+    pub sensors: &'static [u8],
+    /// Runs until [`Event::Stop`]. The states are its local variables, so a stop forgets them.
+    pub run: fn(&Board) -> Outcome,
+}
+
 /// What a program reacts to.
 pub enum Event {
     /// The broker has accepted a connection: the first one, or a new one after a failure.
-    Connected,
+    Connected {
+        had_session: bool,
+    },
     Message(Publish),
     Click(Click),
+    Stop,
 }
 
 /// A program's inputs and outputs. Each thread has a clone.
 #[derive(Clone)]
 pub struct Board {
+    pub program: Program,
+    pub options: MqttOptions,
+    pub screen: Arc<Mutex<Screen>>,
+    context: Context,
     sender: Sender<Event>,
-    receiver: Receiver<Event>,
-    screen: Screen,
+    /// A click during the restore waits here.
+    pub events: Receiver<Event>,
 }
 
 impl Board {
-    /// Waits for the next event. A click during the restore has waited in the channel.
-    pub fn next_event(&self) -> Outcome<Event> {
-        Ok(self.receiver.recv()?)
+    pub fn new(program: Program, host: &str, port: u16, context: Context) -> Self {
+        let (sender, events) = crossbeam_channel::unbounded();
+        let options = MqttOptions::new(program.id, host, port);
+        Self { program, options, screen: Arc::default(), context, sender, events }
     }
 
-    fn send(&self, event: Event) {
-        // This cannot fail, because the board itself has a receiver.
-        let _ = self.sender.send(event);
+    pub fn send(&self, event: Event) {
+        self.sender.send(event).expect("the board itself has a receiver");
     }
 
-    /// Shows the states in the window and in the terminal.
+    /// Prints a line, and changes what the window shows.
+    pub fn report(&self, line: impl Display, change: impl FnOnce(&mut Screen)) {
+        change(&mut self.screen.lock());
+        println!("[{}] {line}", self.program.id);
+        self.context.request_repaint_of(ViewportId::ROOT);
+        self.context.request_repaint_of(ViewportId::from_hash_of(self.program.id));
+    }
+
     pub fn show(&self, states: &States) {
-        self.screen.set_states(states);
+        if self.screen.lock().states != *states {
+            self.report(states, |screen| {
+                screen.states = states.clone();
+                screen.warning.clear();
+            });
+        }
     }
 
     /// The states in a message. Any client can publish anything, so a bad payload is only reported.
     pub fn read(&self, message: &Publish) -> Option<States> {
-        match States::from_json(&message.payload) {
-            Ok(states) => Some(states),
-            Err(why) => {
-                self.screen.set_warning(format!("Ignored a message on {}: {why}", message.topic));
-                None
-            }
+        let states = States::from_json(&message.payload);
+        if let Err(why) = &states {
+            let warning = format!("Ignored a message on {}: {why}", message.topic);
+            self.report(&warning, |screen| screen.warning = warning.clone());
         }
+        states.ok()
     }
 }
 
-/// Runs `program` in a thread, and its window in this one. Without a display, the terminal takes
-/// the window's place.
-pub fn run(title: &str, own_sensors: &'static [u8], program: fn(&Board) -> Outcome) {
-    let (sender, receiver) = crossbeam_channel::unbounded();
-    let board = Board { sender, receiver, screen: Screen::default() };
+/// Runs `work` in a thread. An error or a panic in any thread ends the whole process.
+pub fn spawn(work: impl FnOnce() -> Outcome + Send + 'static) -> thread::JoinHandle<()> {
+    panic::set_hook(Box::new(|panic| fail(panic)));
+    thread::spawn(|| work().unwrap_or_else(|error| fail(error)))
+}
 
+pub fn fail(error: impl Display) -> ! {
+    eprintln!("Error: {error}");
+    process::exit(1)
+}
+
+/// Runs one program in a thread, and its window in this one. Without a display, the terminal takes
+/// the window's place. The broker is on this machine, or at `MQTT_HOST` and `MQTT_PORT`.
+pub fn run_alone(program: Program, default_port: u16) {
+    let host = env::var("MQTT_HOST").unwrap_or("127.0.0.1".to_owned());
+    let port = env::var("MQTT_PORT").unwrap_or(default_port.to_string());
+    let Ok(port) = port.trim().parse() else { fail(format!("MQTT_PORT {port:?} is not a port")) };
+    let board = Board::new(program, &host, port, Context::default());
     let program_board = board.clone();
-    let program_thread = thread::spawn(move || {
-        if let Err(error) = program(&program_board) {
-            eprintln!("Error: {error}");
-            process::exit(1);
-        }
-    });
+    let program_thread = spawn(move || (program.run)(&program_board));
 
     // If the Lab has started this program, it sends its clicks through a pipe.
     let is_piped = !io::stdin().is_terminal();
     if is_piped {
         let board = board.clone();
-        thread::spawn(move || terminal::read_clicks(&board, own_sensors));
+        thread::spawn(move || terminal::read_clicks(&board));
     }
-    if let Err(error) = window::open(title, own_sensors, board.clone()) {
-        terminal::explain(&error, own_sensors);
+    if let Err(error) = window::open(board.clone()) {
+        terminal::explain(&error, program.sensors);
         if !is_piped {
-            terminal::read_clicks(&board, own_sensors);
+            terminal::read_clicks(&board);
         }
-        // The input has ended, but the program goes on. A panic in it has printed its own message.
-        if program_thread.join().is_err() {
-            process::exit(1);
-        }
+        // The input has ended, but the program goes on.
+        program_thread.join().expect("a panic ends the process");
     }
 }

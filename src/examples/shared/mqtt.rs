@@ -1,114 +1,142 @@
-//! The two connections of a program: a short one for a retained message, and the lasting one.
+//! The two connections of a program: a short one for a retained message, and its lasting session.
 
-use std::time::Duration;
-use std::{env, thread};
+use rumqttc::{MqttOptions, Packet, Publish, QoS};
 
-use rumqttc::Event::{Incoming, Outgoing};
-use rumqttc::Outgoing::Disconnect;
-use rumqttc::{Client, Connection, ConnectionError, MqttOptions, Packet, Publish, QoS};
-
+use crate::window::Status;
+use crate::workarounds::Connection;
 use crate::{Board, Event, Outcome, States};
 
-/// This many messages can wait while the program is offline. Then `publish` waits for the broker.
-const QUEUE_LENGTH: usize = 1000;
-/// The largest packet of MQTT. By default, rumqttc disconnects at a message of more than 10 kB.
-const MAX_PACKET_SIZE: usize = 268_435_455;
-
-/// The options for the broker on this machine, or for the one in `MQTT_HOST` and `MQTT_PORT`.
-pub fn options(client_id: &str, default_port: u16) -> Outcome<MqttOptions> {
-    let host = env::var("MQTT_HOST").unwrap_or("127.0.0.1".to_owned());
-    let port = match env::var("MQTT_PORT") {
-        Ok(text) => text.trim().parse().map_err(|_| format!("MQTT_PORT {text:?} is not a port"))?,
-        Err(_) => default_port,
-    };
-    Ok(options_for(client_id, (host, port)))
-}
-
-fn options_for(client_id: &str, (host, port): (String, u16)) -> MqttOptions {
-    let mut options = MqttOptions::new(client_id, host, port);
-    options.set_keep_alive(Duration::from_secs(5));
-    options.set_max_packet_size(MAX_PACKET_SIZE, MAX_PACKET_SIZE);
-    options
-}
-
-/// Reads the states that the broker retains on a topic, if it has any.
+/// Takes `states` from the message that the broker retains on a topic. Returns whether there is one.
 ///
 /// MQTT never says "nothing is retained". So this subscribes, and then sends a fence to itself. A
 /// retained message arrives before the fence. It uses a connection of its own, with a clean
 /// session: some brokers send no retained message for a subscription that a session already has.
-pub fn read_retained(options: &MqttOptions, topic: &str, board: &Board) -> Outcome<Option<States>> {
-    let client_id = format!("{}-restore", options.client_id());
-    let fence = format!("fences/{client_id}");
-    let mut options = options_for(&client_id, options.broker_address());
-    options.set_clean_session(true);
-    let (client, mut connection) = Client::new(options.clone(), QUEUE_LENGTH);
+pub fn restore(board: &Board, topic: &str, states: &mut States) -> Outcome<bool> {
+    let id = format!("{}-restore", board.program.id);
+    let fence = format!("fences/{id}");
+    let (host, port) = board.options.broker_address();
+    let (sender, packets) = crossbeam_channel::unbounded();
+    let connection = connect(MqttOptions::new(id, host, port), board, move |packet| {
+        sender.send(packet).expect("the receiver outlives the connection");
+    });
     let mut retained = None;
-    for event in connection.iter() {
-        match event {
-            Ok(Incoming(Packet::ConnAck(_))) => {
-                client.subscribe(topic, QoS::AtMostOnce)?;
-                client.subscribe(&fence, QoS::AtMostOnce)?;
-                client.publish(&fence, QoS::AtMostOnce, false, "end")?;
+    for packet in &packets {
+        match packet {
+            Packet::ConnAck(_) => {
+                connection.subscribe(topic, QoS::AtMostOnce)?;
+                connection.subscribe(&fence, QoS::AtMostOnce)?;
+                connection.publish(&fence, QoS::AtMostOnce, false, Vec::new())?;
             }
-            Ok(Incoming(Packet::Publish(message))) if message.topic == topic => {
-                retained = board.read(&message);
-            }
-            Ok(Incoming(Packet::Publish(_fence))) => client.disconnect()?,
-            Ok(Outgoing(Disconnect)) => break,
-            Ok(_) => {}
-            Err(error) => pause_offline(&options, &error, board),
+            Packet::Publish(message) if message.topic == topic => retained = board.read(&message),
+            Packet::Publish(_fence) => break,
+            _ => {}
         }
     }
-    Ok(retained)
+    connection.close()?;
+
+    let mut line = format!("Nothing to restore from {topic}");
+    if let Some(restored) = retained.as_ref().and_then(|all| all.known(&states.sensors())) {
+        states.update(&restored.sensors(), &restored);
+        line = format!("Restored from {topic}: {restored}");
+    }
+    board.report(&line, |screen| screen.restored.push(line.clone()));
+    Ok(retained.is_some())
 }
 
-/// Connects in a thread, which turns packets into [`Event`]s, and reconnects after each failure.
-pub fn connect(options: MqttOptions, board: &Board) -> Client {
-    let (client, mut connection) = Client::new(options.clone(), QUEUE_LENGTH);
+/// A connection with a clean session makes the broker forget the persistent one, with its queue.
+pub fn erase_session(mut options: MqttOptions) -> Outcome {
+    options.set_clean_session(true);
+    Connection::open(options, |_| {}).close()
+}
+
+/// Opens a connection that shows its failures on the board, and gives each packet to `receive`.
+fn connect(
+    options: MqttOptions,
+    board: &Board,
+    receive: impl Fn(Packet) + Send + 'static,
+) -> Connection {
     let board = board.clone();
-    thread::spawn(move || {
-        while let Ok(event) = connection.recv() {
-            match event {
-                Ok(Incoming(Packet::ConnAck(_))) => {
-                    accept_any_pubrel(&mut connection);
-                    board.screen.set_connection(true, format!("Online at {}", address(&options)));
-                    board.send(Event::Connected);
-                }
-                Ok(Incoming(Packet::Publish(message))) => board.send(Event::Message(message)),
-                Ok(_) => {}
-                Err(error) => pause_offline(&options, &error, &board),
-            }
+    Connection::open(options, move |result| match result {
+        Ok(packet) => receive(packet),
+        Err(error) => {
+            let text = format!("Offline, retrying the broker at {}: {error}", address(&board));
+            board.set_status(Status::Offline, text);
         }
-    });
-    client
+    })
 }
 
-/// Says why the program is offline, and waits. Otherwise, rumqttc would reconnect without a pause.
-fn pause_offline(options: &MqttOptions, error: &ConnectionError, board: &Board) {
-    let address = address(options);
-    board
-        .screen
-        .set_connection(false, format!("Offline, retrying the broker at {address}: {error}"));
-    thread::sleep(Duration::from_secs(1));
-}
-
-fn address(options: &MqttOptions) -> String {
-    let (host, port) = options.broker_address();
+fn address(board: &Board) -> String {
+    let (host, port) = board.options.broker_address();
     format!("{host}:{port}")
 }
 
-/// Works around a bug of rumqttc. You need not understand this to understand the programs.
-///
-/// A QoS 2 message takes four packets: PUBLISH, PUBREC, PUBREL, PUBCOMP. After a cut, the broker
-/// repeats its PUBREL. rumqttc has forgotten that packet id, and would disconnect at it each time.
-/// So this makes it believe that it has received a PUBLISH with every id.
-fn accept_any_pubrel(connection: &mut Connection) {
-    let state = &mut connection.eventloop.state;
-    let real_events = state.events.len();
-    for pkid in 1..=u16::MAX {
-        let pretended = Publish { pkid, ..Publish::new("", QoS::ExactlyOnce, []) };
-        // The result is a PUBREC, which must not be sent.
-        let _ = state.handle_incoming_packet(Packet::Publish(pretended));
-        state.events.truncate(real_events);
+/// A program's persistent session. It connects again after each failure.
+pub struct Session<'a> {
+    board: &'a Board,
+    connection: Connection,
+    /// The topic that the program publishes on. It subscribes to it, too, so each of its messages
+    /// comes back as an *echo*.
+    own_topic: String,
+    awaited_echoes: usize,
+}
+
+impl<'a> Session<'a> {
+    pub fn open(board: &'a Board) -> Self {
+        let mut options = board.options.clone();
+        options.set_clean_session(false);
+        let inbox = board.clone();
+        let connection = connect(options, board, move |packet| match packet {
+            Packet::ConnAck(ack) => {
+                inbox.send(Event::Connected { had_session: ack.session_present });
+                let session = if ack.session_present { "resumed" } else { "new" };
+                let text = format!("Online at {}, {session} session", address(&inbox));
+                inbox.set_status(Status::Online, text);
+            }
+            Packet::Publish(message) => inbox.send(Event::Message(message)),
+            _ => {}
+        });
+        Self { board, connection, own_topic: String::new(), awaited_echoes: 0 }
+    }
+
+    pub fn next_event(&mut self) -> Outcome<Event> {
+        let event = self.board.events.recv()?;
+        match &event {
+            // A new session has no subscription yet, so no earlier message will come back.
+            Event::Connected { had_session: false } => self.awaited_echoes = 0,
+            // Only a message from before the subscription arrives with the retain flag.
+            Event::Message(message) if message.topic == self.own_topic && !message.retain => {
+                self.awaited_echoes = self.awaited_echoes.saturating_sub(1);
+            }
+            _ => {}
+        }
+        Ok(event)
+    }
+
+    pub fn subscribe(&self, topic: &str, qos: QoS) -> Outcome {
+        self.connection.subscribe(topic, qos)
+    }
+
+    pub fn publish(&mut self, topic: &str, qos: QoS, retain: bool, states: &States) -> Outcome {
+        self.own_topic = topic.to_owned();
+        self.awaited_echoes += 1;
+        self.connection.publish(topic, qos, retain, states.to_json().into())
+    }
+
+    /// Whether this message on the program's own topic leaves the broker with wrong states. It does
+    /// not if a newer message of the program is under way, as in a burst of clicks.
+    pub fn needs_correction(&self, message: &Publish, states: &States) -> bool {
+        self.board.read(message).as_ref() != Some(states) && self.awaited_echoes == 0
+    }
+
+    pub fn close(self) -> Outcome {
+        self.connection.close()?;
+        // The broker has forgotten the messages that it has just delivered, so they must wait here
+        // for the next start. Only the echoes are of no use then.
+        for event in self.board.events.try_iter().collect::<Vec<_>>() {
+            if matches!(&event, Event::Message(message) if message.topic != self.own_topic) {
+                self.board.send(event);
+            }
+        }
+        Ok(())
     }
 }

@@ -1,10 +1,16 @@
 //! The states of sensors, and their payload: `{"sensor_1":true,"sensor_2":false,"sensor_3":null}`.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde_json::Value;
 
-pub const ALL_SENSORS: &[u8] = &[1, 2, 3, 4, 5, 6];
+pub const CARD1_SENSORS: &[u8] = &[1, 2, 3];
+pub const CARD2_SENSORS: &[u8] = &[4, 5, 6];
+
+pub fn all_sensors() -> Vec<u8> {
+    [CARD1_SENSORS, CARD2_SENSORS].concat()
+}
 
 /// The user's change of a sensor.
 pub enum Click {
@@ -15,7 +21,7 @@ pub enum Click {
 /// The state of each sensor, by its number: `Some(true)` is OK, `Some(false)` is KO, and `None` is
 /// unknown.
 #[derive(Clone, Default, PartialEq)]
-pub struct States(pub BTreeMap<u8, Option<bool>>);
+pub struct States(BTreeMap<u8, Option<bool>>);
 
 impl States {
     pub fn unknown(sensors: &[u8]) -> Self {
@@ -26,8 +32,19 @@ impl States {
         self.0.get(&sensor).copied().flatten()
     }
 
+    pub fn sensors(&self) -> Vec<u8> {
+        self.0.keys().copied().collect()
+    }
+
     pub fn unknown_sensors(&self) -> Vec<u8> {
-        self.0.keys().copied().filter(|&sensor| self.get(sensor).is_none()).collect()
+        self.sensors().into_iter().filter(|&sensor| self.get(sensor).is_none()).collect()
+    }
+
+    /// Those of these sensors whose state is known, if there are any.
+    pub fn known(&self, sensors: &[u8]) -> Option<States> {
+        let mut known = self.0.clone();
+        known.retain(|sensor, state| sensors.contains(sensor) && state.is_some());
+        if known.is_empty() { None } else { Some(Self(known)) }
     }
 
     /// Takes these sensors from `other`, unless they are unknown there.
@@ -70,7 +87,7 @@ impl States {
         let json: Value =
             serde_json::from_slice(payload).map_err(|error| format!("not valid JSON ({error})"))?;
         let mut states = Self::default();
-        for &sensor in ALL_SENSORS {
+        for sensor in all_sensors() {
             match json.get(format!("sensor_{sensor}")) {
                 Some(Value::Bool(is_ok)) => states.0.insert(sensor, Some(*is_ok)),
                 Some(Value::Null) => states.0.insert(sensor, None),
@@ -82,5 +99,13 @@ impl States {
             return Err("it has no key such as sensor_1".to_owned());
         }
         Ok(states)
+    }
+}
+
+/// As in `1: OK  2: KO  3: unknown`.
+impl fmt::Display for States {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = self.0.keys().map(|&sensor| format!("{sensor}: {}", self.word(sensor)));
+        formatter.write_str(&words.collect::<Vec<_>>().join("  "))
     }
 }

@@ -13,7 +13,8 @@ pub fn explain(error: &eframe::Error, own_sensors: &[u8]) {
 }
 
 /// Sends a click for each line, until the input ends.
-pub fn read_clicks(board: &Board, own_sensors: &[u8]) {
+pub fn read_clicks(board: &Board) {
+    let own_sensors = board.program.sensors;
     for line in io::stdin().lock().split(b'\n').map_while(Result::ok) {
         match parse_click(&line, own_sensors) {
             Some(click) => board.send(Event::Click(click)),

@@ -2,6 +2,7 @@
 
 pub mod answer;
 pub mod client;
+pub mod example;
 pub mod ledger;
 pub mod live;
 pub mod outcomes;

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use super::terminal::{Job, TIMEOUT, in_own_network, readme};
+use crate::common::example::{Example, command, path_of};
 
 /// A screen, and a folder with the config files.
 struct Desk {
@@ -77,8 +78,13 @@ impl Desk {
 
     /// Waits until the first tiles of a window have these states: `o` for OK, `x` for KO.
     fn wait_for_tiles(&self, window: Window, expected: &str) {
+        self.wait_for_states(|tile| window.point(tile), expected);
+    }
+
+    /// The same for the tiles at these points of the screen.
+    fn wait_for_states(&self, point: impl Fn(u32) -> (u32, u32), expected: &str) {
         let state = |tile| {
-            let (x, y) = window.point(tile);
+            let (x, y) = point(tile);
             let format = "%[fx:int(255*(r-g))]";
             let read = format!("import -window root -crop 1x1+{x}+{y} -format {format} info:");
             match self.output(&read).parse().unwrap_or(0) {
@@ -160,6 +166,61 @@ fn card_2_restores_all_states_with_twinboards_brokers() {
 #[ignore = "needs user namespaces, Xvfb, xdotool, ImageMagick and mosquitto"]
 fn card_2_restores_all_states_with_mosquitto() {
     in_own_network(|| restart_card2("mosquitto"));
+}
+
+/// The document's test in the windows of `cargo run --example dual_board`, at the document's ports.
+#[test]
+#[ignore = "needs user namespaces, Xvfb, openbox, xdotool and ImageMagick"]
+fn the_small_apps_windows_stop_restore_cut_and_reset() {
+    in_own_network(|| {
+        let desk = Desk::with_screen("1366x768x24");
+        let _manager = desk.start_openbox(None);
+        let config = desk.folder.path().join("bridge.conf");
+        let original = include_str!("../../../src/examples/mosquitto_bridge.conf");
+        std::fs::write(&config, original).expect("a file");
+        let mut command = command(path_of("dual_board"));
+        command.arg(config).env("DISPLAY", &desk.display).env("WINIT_X11_SCALE_FACTOR", "1");
+        let mut app = Example::spawn(&mut command);
+        let click =
+            |x: u32, y: u32| desk.output(&format!("xdotool mousemove --sync {x} {y} click 1"));
+        let close = |title: &str| {
+            desk.output(&format!("xdotool search --name {title} windowactivate --sync"));
+            desk.output("xdotool key alt+F4");
+        };
+        let [card1, card2, display] = [20, 465, 910];
+        let point = |left: u32, tile: u32| (left + 25 + 140 * (tile % 3), 200 + 100 * (tile / 3));
+        let shows = |left, states| desk.wait_for_states(|tile| point(left, tile), states);
+        let toggle = |left, tile| click(point(left, tile).0, point(left, tile).1);
+        let (start_or_stop, cut_or_mend) = (|| click(card2 + 40, 78), || click(60, 452));
+
+        shows(card1, "ooo");
+        shows(card2, "oooooo");
+        toggle(card1, 1);
+        shows(display, "oxoooo");
+        toggle(card2, 4);
+        shows(display, "oxooxo");
+        start_or_stop();
+        shows(card2, "??????");
+        toggle(card1, 2);
+        shows(card1, "oxx");
+        shows(display, "oxooxo");
+        start_or_stop();
+        shows(display, "oxxoxo");
+
+        cut_or_mend();
+        app.wait_for("[bridge] Cut");
+        toggle(card1, 0);
+        app.wait_for("[bridge] Waiting");
+        cut_or_mend();
+        shows(display, "xxxoxo");
+
+        close("Global");
+        app.wait_for("[global_display] Stopped");
+        click(1300, 452);
+        shows(display, "oooooo");
+        close("Bridge");
+        assert!(app.child.wait().expect("it ends").success());
+    });
 }
 
 /// On this screen, *A+* leaves room for only one window.
