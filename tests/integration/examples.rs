@@ -129,7 +129,7 @@ fn a_missing_broker_and_a_bad_port_get_a_message() {
         example.wait_for(&format!("Offline, retrying the broker at 127.0.0.1:{port}: "));
         let mut example = Example::start(name, "18x3");
         example.wait_for("Error: MQTT_PORT \"18x3\" is not a port");
-        assert_eq!(example.child.wait().expect("it ends").code(), Some(1));
+        assert_eq!(example.exit_code(), Some(1));
     }
 }
 

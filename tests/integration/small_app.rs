@@ -1,7 +1,7 @@
 //! `cargo run --example dual_board` in a terminal, seen by subscribers from outside.
 //! `documents/dual_board.rs` tests its windows.
 //!
-//! After the expected messages, a test causes one more. So no extra message can stay unseen.
+//! A test that counts messages causes one more at its end, so that no extra message stays unseen.
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -56,9 +56,9 @@ impl Setup {
 
     #[track_caller]
     fn assert_refused(&self, message: &str) {
-        let output = command(path_of("dual_board")).arg(self.config()).output().expect("it runs");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(errors.contains(message) && output.status.code() == Some(1), "{message}: {errors}");
+        let mut app = self.start();
+        app.wait_for(message);
+        assert_eq!(app.exit_code(), Some(1), "{message}");
     }
 }
 
@@ -140,16 +140,18 @@ fn cuts_and_stops_in_the_middle_of_clicks_lose_and_repeat_nothing() {
     let mut app = setup.start_settled();
     let mut all_at_1 = Subscriber::new(setup.port1, "sensors/all");
     all_at_1.expect(&["oooooo"]);
-    app.type_line(&["1\n1\n1\ncut\n1\nmend"; 10].join("\n"));
-    all_at_1.expect(&["xooooo", "oooooo"].repeat(20));
+    // Each burst takes longer than a cut waits for it.
+    app.type_line(&format!("{}cut\n1\nmend\n", "1\n".repeat(299)).repeat(3));
+    all_at_1.expect(&["xooooo", "oooooo"].repeat(450));
 
-    // A start publishes the restored states again, so only the changes can be counted.
+    // Each of the ten starts publishes the restored states once more.
     app.type_line(&["1\n1\nstop card2_monitor\nstart card2_monitor"; 10].join("\n"));
     app.type_line("2");
     let mut seen = vec!["oooooo".to_owned()];
     while seen.last().is_some_and(|last| last != "oxoooo") {
         seen.push(all_at_1.receive());
     }
+    assert_eq!(seen.len(), 1 + 20 + 10 + 1, "{seen:?}");
     seen.dedup();
     assert_eq!(seen[1..], [&["xooooo", "oooooo"].repeat(10)[..], &["oxoooo"]].concat());
 }
@@ -282,9 +284,9 @@ fn the_config_is_the_documents_and_may_be_saved_as_on_windows() {
     let ports =
         original.replace(":1883", &format!(":{port1}")).replace(" 1884", &format!("\t{port2} "));
     setup.write(format!("\u{feff}{ports}persistence true\n").replace('\n', "\r\n"));
-    let mut lines = setup.start().wait_for(ALL_OK);
-    lines.retain(|line| line.contains("bridge.conf:"));
-    assert!(lines.len() == 1 && lines[0].contains(":13: ignored \"persistence\""), "{lines:?}");
+    let mut app = setup.start();
+    app.wait_for("bridge.conf:13: ignored \"persistence\"");
+    order(&mut app, "2", "[global_display] 1: OK  2: KO");
 }
 
 #[test]

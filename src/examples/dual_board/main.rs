@@ -67,8 +67,10 @@ fn run() -> Outcome {
             }
         }
         // The input has ended, but the simulator goes on.
-        simulator_thread.join().expect("a panic ends the process");
+    } else {
+        orders.send(Order::Quit)?;
     }
+    simulator_thread.join().expect("a panic ends the process");
     Ok(())
 }
 

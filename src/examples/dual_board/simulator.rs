@@ -1,8 +1,9 @@
 //! The one thread that owns the brokers, the bridge and the programs, and obeys the user's orders.
 
 use std::path::Path;
+use std::process;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, select, tick};
 use shared::window::{Screen, Status};
@@ -21,6 +22,7 @@ pub enum Order {
     Cut,
     Mend,
     Reset,
+    Quit,
 }
 
 pub struct Simulator {
@@ -66,6 +68,13 @@ impl Simulator {
             Order::Stop { program } => self.programs[program].stop(),
             Order::Start { program } => self.programs[program].start(),
             Order::Cut if !self.bridge.is_cut() => {
+                // A click just before the cut still crosses.
+                let deadline = Instant::now() + Duration::from_millis(100);
+                while Instant::now() < deadline
+                    && let Ok(message) = self.bridge.arrivals().recv_deadline(deadline)
+                {
+                    self.bridge.copy(message)?;
+                }
                 self.bridge.cut()?;
                 self.save()?; // What was published until now does not count as missed.
             }
@@ -75,6 +84,11 @@ impl Simulator {
             }
             Order::Cut | Order::Mend => {}
             Order::Reset => self.reset()?,
+            Order::Quit => {
+                self.programs.iter_mut().for_each(Runner::stop);
+                self.save()?;
+                process::exit(0);
+            }
         }
         Ok(())
     }

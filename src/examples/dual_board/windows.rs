@@ -8,6 +8,7 @@ use egui::{Button, CentralPanel, Context, ScrollArea, Ui, ViewportBuilder, Viewp
 use egui::{Label, mutex::Mutex};
 use shared::Board;
 use shared::window::{self, Status};
+use shared::workarounds::show_window;
 
 use crate::bridge::{List, Log};
 use crate::config::{Config, Side};
@@ -51,7 +52,7 @@ impl eframe::App for BridgeWindow {
                 let viewport = ViewportBuilder::default().with_title(program.title);
                 let viewport = viewport.with_position([left, 35.0]).with_inner_size(window::SIZE);
                 let (id, window) = (ViewportId::from_hash_of(program.id), Arc::clone(window));
-                ui.show_viewport_deferred(id, viewport, move |ui, _| {
+                show_window(ui.ctx(), id, viewport, move |ui| {
                     CentralPanel::default().show(ui, |ui| window.draw(ui));
                 });
             }

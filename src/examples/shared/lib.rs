@@ -1,7 +1,7 @@
 //! What the three programs share. A program has three threads, and one channel of [`Event`]s:
 //!
 //! ```text
-//! window or terminal --- Click, Stop ---------> the program's loop ---> Board::show
+//! window or terminal --- Click ---------------> the program's loop ---> Board::show
 //! its connection ------- Connected, Message -->                    ---> Session::publish
 //! ```
 
@@ -15,6 +15,7 @@ use std::error::Error;
 use std::fmt::Display;
 use std::io::{self, IsTerminal};
 use std::sync::Arc;
+use std::time::Duration;
 use std::{env, panic, process, thread};
 
 use crossbeam_channel::{Receiver, Sender};
@@ -47,6 +48,7 @@ pub enum Event {
     },
     Message(Publish),
     Click(Click),
+    /// The app `dual_board` stops the program. One that runs alone just ends with its process.
     Stop,
 }
 
@@ -118,7 +120,9 @@ pub fn run_alone(program: Program, default_port: u16) {
     let host = env::var("MQTT_HOST").unwrap_or("127.0.0.1".to_owned());
     let port = env::var("MQTT_PORT").unwrap_or(default_port.to_string());
     let Ok(port) = port.trim().parse() else { fail(format!("MQTT_PORT {port:?} is not a port")) };
-    let board = Board::new(program, &host, port, Context::default());
+    let mut board = Board::new(program, &host, port, Context::default());
+    // With this, the program soon notices a broker that has fallen silent.
+    board.options.set_keep_alive(Duration::from_secs(5));
     let program_board = board.clone();
     let program_thread = spawn(move || (program.run)(&program_board));
 

@@ -1,5 +1,7 @@
 //! The two connections of a program: a short one for a retained message, and its lasting session.
 
+use std::time::Duration;
+
 use rumqttc::{MqttOptions, Packet, Publish, QoS};
 
 use crate::window::Status;
@@ -15,8 +17,10 @@ pub fn restore(board: &Board, topic: &str, states: &mut States) -> Outcome<bool>
     let id = format!("{}-restore", board.program.id);
     let fence = format!("fences/{id}");
     let (host, port) = board.options.broker_address();
+    let mut options = MqttOptions::new(id, host, port);
+    options.set_keep_alive(board.options.keep_alive());
     let (sender, packets) = crossbeam_channel::unbounded();
-    let connection = connect(MqttOptions::new(id, host, port), board, move |packet| {
+    let connection = connect(options, board, move |packet| {
         sender.send(packet).expect("the receiver outlives the connection");
     });
     let mut retained = None;
@@ -100,7 +104,12 @@ impl<'a> Session<'a> {
 
     pub fn next_event(&mut self) -> Outcome<Event> {
         let event = self.board.events.recv()?;
-        match &event {
+        self.count_echoes(&event);
+        Ok(event)
+    }
+
+    fn count_echoes(&mut self, event: &Event) {
+        match event {
             // A new session has no subscription yet, so no earlier message will come back.
             Event::Connected { had_session: false } => self.awaited_echoes = 0,
             // Only a message from before the subscription arrives with the retain flag.
@@ -109,7 +118,6 @@ impl<'a> Session<'a> {
             }
             _ => {}
         }
-        Ok(event)
     }
 
     pub fn subscribe(&self, topic: &str, qos: QoS) -> Outcome {
@@ -128,11 +136,19 @@ impl<'a> Session<'a> {
         self.board.read(message).as_ref() != Some(states) && self.awaited_echoes == 0
     }
 
-    pub fn close(self) -> Outcome {
+    pub fn close(mut self) -> Outcome {
+        // An echo that came only after the next start would spoil the count there.
+        let mut unhandled = Vec::new();
+        while self.awaited_echoes > 0
+            && let Ok(event) = self.board.events.recv_timeout(Duration::from_secs(5))
+        {
+            self.count_echoes(&event);
+            unhandled.push(event);
+        }
         self.connection.close()?;
-        // The broker has forgotten the messages that it has just delivered, so they must wait here
-        // for the next start. Only the echoes are of no use then.
-        for event in self.board.events.try_iter().collect::<Vec<_>>() {
+        // The broker has forgotten what it has just delivered, so that waits here for the next start.
+        unhandled.extend(self.board.events.try_iter());
+        for event in unhandled {
             if matches!(&event, Event::Message(message) if message.topic != self.own_topic) {
                 self.board.send(event);
             }

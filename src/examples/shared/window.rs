@@ -44,7 +44,7 @@ pub fn run(viewport: ViewportBuilder, context: Context, app: impl eframe::App) -
         style.text_styles.values_mut().for_each(|font| font.size *= 1.15);
         style.visuals.override_text_color = Some(style.visuals.strong_text_color());
     });
-    let options = crate::workarounds::window_options(viewport, &context);
+    let options = eframe::NativeOptions { viewport, ..Default::default() };
     eframe::run_native_ext("dual_board", options, Some(context), Box::new(|_| Ok(Box::new(app))))
 }
 

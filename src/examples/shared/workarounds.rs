@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use egui::{Context, Ui, ViewportBuilder, ViewportId};
 use rumqttc::Event::{Incoming, Outgoing};
 use rumqttc::{Client, ConnectionError, MqttOptions, MqttState, Packet, Publish, QoS, Request};
 use rumqttd::local::{LinkError, LinkRx, LinkTx};
@@ -35,7 +36,6 @@ impl Connection {
         mut options: MqttOptions,
         receive: impl Fn(Result<Packet, ConnectionError>) + Send + 'static,
     ) -> Self {
-        options.set_keep_alive(Duration::from_secs(5));
         options.set_max_packet_size(MAX_PACKET_SIZE, MAX_PACKET_SIZE);
         let (client, mut socket) = Client::new(options, QUEUE_LENGTH);
         socket.eventloop.network_options.set_tcp_nodelay(true);
@@ -210,14 +210,22 @@ impl Broker {
     }
 }
 
-pub fn window_options(
-    viewport: egui::ViewportBuilder,
-    context: &egui::Context,
-) -> eframe::NativeOptions {
-    // With an own context, eframe would draw all further windows inside the first.
+/// Shows a further window beside the first.
+pub fn show_window(
+    context: &Context,
+    id: ViewportId,
+    viewport: ViewportBuilder,
+    draw: impl Fn(&mut Ui) + Send + Sync + 'static,
+) {
+    // With an own context, eframe would draw it inside the first window.
     context.set_embed_viewports(false);
-    let mut options = eframe::NativeOptions { viewport, ..Default::default() };
-    // Under Wayland, a hidden window would wait for its next frame, and freeze the others.
-    options.glow_options.vsync = false;
-    options
+    // On a busy machine, a click would count as a long press.
+    context.options_mut(|options| options.input_options.max_click_duration = f64::INFINITY);
+    // A deferred window loses a click if its frame is 250 ms late. But under Wayland, an immediate
+    // one freezes while the first window is out of sight.
+    if std::env::var_os("WAYLAND_DISPLAY").is_some() {
+        context.show_viewport_deferred(id, viewport, move |ui, _| draw(ui));
+    } else {
+        context.show_viewport_immediate(id, viewport, |ui, _| draw(ui));
+    }
 }

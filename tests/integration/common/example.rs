@@ -33,7 +33,7 @@ pub fn command(program: impl AsRef<Path>) -> Command {
 
 /// An example that runs as if in a terminal.
 pub struct Example {
-    pub child: Child,
+    child: Child,
     /// Both its output and its errors.
     lines: Receiver<String>,
 }
@@ -58,6 +58,15 @@ impl Example {
 
     pub fn type_line(&mut self, line: &str) {
         writeln!(self.child.stdin.as_mut().expect("a pipe"), "{line}").expect("it reads");
+    }
+
+    /// Waits for its end, which closes its output.
+    #[track_caller]
+    pub fn exit_code(&mut self) -> Option<i32> {
+        let deadline = Instant::now() + TIMEOUT;
+        while self.lines.recv_deadline(deadline).is_ok() {}
+        assert!(Instant::now() < deadline, "it has not ended");
+        self.child.wait().expect("it ends").code()
     }
 
     /// Waits for the next line with this text, and returns the lines before it.

@@ -200,17 +200,21 @@ fn the_small_apps_windows_stop_restore_cut_and_reset() {
         toggle(card2, 4);
         shows(display, "oxooxo");
         start_or_stop();
+        app.wait_for("[card2_monitor] Stopped");
         shows(card2, "??????");
         toggle(card1, 2);
         shows(card1, "oxx");
+        app.wait_for("[bridge] Crossed to broker 2: sensors/card1  1: OK  2: KO  3: KO");
         shows(display, "oxooxo");
         start_or_stop();
+        shows(card2, "oxxoxo");
         shows(display, "oxxoxo");
 
         cut_or_mend();
         app.wait_for("[bridge] Cut");
         toggle(card1, 0);
         app.wait_for("[bridge] Waiting");
+        shows(display, "oxxoxo");
         cut_or_mend();
         shows(display, "xxxoxo");
 
@@ -219,7 +223,7 @@ fn the_small_apps_windows_stop_restore_cut_and_reset() {
         click(1300, 452);
         shows(display, "oooooo");
         close("Bridge");
-        assert!(app.child.wait().expect("it ends").success());
+        assert_eq!(app.exit_code(), Some(0));
     });
 }
 
