@@ -53,11 +53,11 @@ use self::overwriting::CommandFiles;
 use self::process::output::{self, errln};
 use crate::gui;
 
-/// A desktop lab for systems with several MQTT brokers.
+/// A simulator of two sensor boards, whose MQTT brokers are joined by a bridge.
 ///
-/// Without a command, it opens the windows of a scenario: real brokers joined by bridges, boards
-/// with sensors to click, and a Lab window in which you can cause faults. Without a display, it
-/// plays the demo of the dual board in the terminal.
+/// Without a command, it opens the windows of this dual board: two monitors with sensors to click,
+/// the global display, and a Lab in which you can cause faults. Without a display, it plays a demo
+/// in the terminal. It also runs other systems with several brokers.
 #[derive(Debug, Parser)]
 #[command(version, args_conflicts_with_subcommands = true, after_help = after_help())]
 struct Cli {

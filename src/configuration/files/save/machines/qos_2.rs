@@ -1,4 +1,9 @@
 //! Chooses the lines that the real machines need so that their bridges lose no QoS 2 messages.
+//!
+//! An added broker that receives QoS 2 over a bridge gets [`NO_LIMIT`], unless it sets that option
+//! itself, has a bridge with MQTT 5, or sends QoS 2 to a broker that keeps its limit. A bridge to a
+//! broker without that line keeps its state local instead, unless it has an option for
+//! notifications, or a program at that broker reads its state.
 
 use std::collections::BTreeSet;
 

@@ -2,7 +2,8 @@
 //! Otherwise it would subscribe anew, and bring old retained messages over newer ones.
 //!
 //! A resumed session does not tell what it has subscribed to, so a file in the board's state does.
-//! A relay that is not in that file subscribes to all its filters.
+//! A relay that is not in that file subscribes to all its filters. So does one whose engines, client
+//! ids or `try_private` have changed. A rule with a new QoS renews only its own subscription.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
