@@ -30,7 +30,7 @@ fn run(board: &Board) -> Outcome {
     // 2. Open a persistent session: the broker queues messages while this program is away.
     let mut session = Session::open(board);
 
-    // 3. Handle one event after the other, and publish the states after each.
+    // 3. Handle one event after the other. Unless it ends with `continue`, publish the states.
     loop {
         board.show(&states);
         let unknown = states.unknown_sensors();
@@ -47,6 +47,7 @@ fn run(board: &Board) -> Outcome {
                 states.update(&unknown, &all);
                 states.default_to_ok(&unknown);
             }
+            // This is its own topic. If another client has published other states, replace them.
             Event::Message(message) if message.topic == "sensors/card1" => {
                 if !session.needs_correction(&message, &states) {
                     continue;

@@ -27,7 +27,7 @@ fn run(board: &Board) -> Outcome {
     // 2. Open a persistent session: it brings what card 1 has published while this program was away.
     let mut session = Session::open(board);
 
-    // 3. Handle one event after the other, and publish the states after each.
+    // 3. Handle one event after the other. Unless it ends with `continue`, publish the states.
     loop {
         board.show(&states);
         match session.next_event()? {
@@ -41,6 +41,7 @@ fn run(board: &Board) -> Outcome {
                 let Some(card1) = board.read(&message) else { continue };
                 states.update(CARD1_SENSORS, &card1);
             }
+            // This is its own topic. If another client has published other states, replace them.
             Event::Message(message) if message.topic == "sensors/all" => {
                 if !session.needs_correction(&message, &states) {
                     continue;

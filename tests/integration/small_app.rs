@@ -183,15 +183,27 @@ fn the_states_survive_a_kill_during_a_cut() {
         drop(app);
 
         let mut app = setup.start();
-        app.wait_for("[card1_monitor] Restored from sensors/card1: 1: OK  2: KO  3: OK");
         app.wait_for(
             "[card2_monitor] Restored from sensors/all: 1: OK  2: OK  3: OK  4: OK  5: OK  6: KO",
         );
+        app.wait_for("[card1_monitor] Restored from sensors/card1: 1: OK  2: KO  3: OK");
+        app.wait_for("[bridge] Crossed to broker 2 (retained): sensors/card1  1: OK  2: KO");
         app.type_line("1\n4");
         for port in [setup.port1, setup.port2] {
             Subscriber::new(port, "sensors/all").wait_for("xxoxox");
         }
     }
+}
+
+#[test]
+fn quitting_saves_the_last_click() {
+    let setup = Setup::new(RULES);
+    let mut app = setup.start_settled();
+    app.type_line("4\nquit");
+    assert_eq!(app.exit_code(), Some(0));
+    setup
+        .start()
+        .wait_for("[global_display] Restored from sensors/all: 1: OK  2: OK  3: OK  4: KO");
 }
 
 #[test]

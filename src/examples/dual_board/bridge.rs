@@ -20,6 +20,8 @@ pub struct Message {
     pub side: Side,
     pub topic: String,
     pub payload: Vec<u8>,
+    /// Whether it is no new message, but the retained one that a new subscription brings.
+    pub is_old: bool,
 }
 
 /// What the bridge's window shows.
@@ -45,7 +47,7 @@ pub struct Bridge {
     sender: Sender<Message>,
     arrivals: Receiver<Message>,
     /// The bridge's own copies that its subscriptions will bring back to it.
-    awaited_echoes: Vec<Message>,
+    own_copies: Vec<Message>,
     pub log: Arc<Mutex<Log>>,
     context: Context,
 }
@@ -53,8 +55,8 @@ pub struct Bridge {
 impl Bridge {
     pub fn new(config: Config, context: Context) -> Self {
         let (sender, arrivals) = crossbeam_channel::unbounded();
-        let (connections, awaited_echoes) = (Vec::new(), Vec::new());
-        Self { config, connections, sender, arrivals, awaited_echoes, log: Arc::default(), context }
+        let (connections, own_copies) = (Vec::new(), Vec::new());
+        Self { config, connections, sender, arrivals, own_copies, log: Arc::default(), context }
     }
 
     fn options(&self, side: Side) -> MqttOptions {
@@ -69,7 +71,8 @@ impl Bridge {
             let connection = Connection::open(self.options(side), move |result| match result {
                 Ok(Packet::Publish(publish)) => {
                     let (topic, payload) = (publish.topic, publish.payload.into());
-                    sender.send(Message { side, topic, payload }).expect("the bridge stays");
+                    let message = Message { side, topic, payload, is_old: publish.retain };
+                    sender.send(message).expect("the bridge stays");
                 }
                 Ok(_) => {}
                 Err(error) => eprintln!("[bridge] Retrying {side}: {error}"),
@@ -93,9 +96,9 @@ impl Bridge {
     }
 
     pub fn copy(&mut self, message: Message) -> Outcome {
-        // An echo is not copied back, so a rule with `both` does not loop.
-        if let Some(index) = self.awaited_echoes.iter().position(|echo| *echo == message) {
-            self.awaited_echoes.remove(index);
+        // An own copy is not copied back, so a rule with `both` does not loop.
+        if let Some(index) = self.own_copies.iter().position(|echo| *echo == message) {
+            self.own_copies.remove(index);
             return Ok(());
         }
         let rule = self.config.rule_for(message.side, &message.topic);
@@ -108,10 +111,11 @@ impl Bridge {
             true,
             message.payload.clone(),
         )?;
-        let line = format!("to {to}: {}", describe(&message));
+        let note = if message.is_old { " (retained)" } else { "" };
+        let line = format!("to {to}{note}: {}", describe(&message));
         self.report(&format!("Crossed {line}"), |log| log.crossed.add(line));
         if self.config.rule_for(to, &message.topic).is_some() {
-            self.awaited_echoes.push(Message { side: to, ..message });
+            self.own_copies.push(Message { side: to, is_old: false, ..message });
         }
         Ok(())
     }
@@ -151,7 +155,7 @@ impl Bridge {
             shared::erase_session(self.options(side))?;
         }
         self.arrivals.try_iter().for_each(drop);
-        self.awaited_echoes.clear();
+        self.own_copies.clear();
         self.report("Reset", |log| *log = Log { is_cut: true, ..Log::default() });
         Ok(())
     }

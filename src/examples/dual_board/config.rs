@@ -40,6 +40,8 @@ pub struct Rule {
 pub struct Config {
     pub ports: [u16; 2],
     pub rules: Vec<Rule>,
+    /// The lines with an option that this app does not know.
+    pub ignored: Vec<usize>,
 }
 
 impl Config {
@@ -47,6 +49,7 @@ impl Config {
         let name = path.display();
         let text = fs::read_to_string(path).map_err(|error| format!("{name}: {error}"))?;
         let (mut address, mut listener, mut rules) = (None, None, Vec::new());
+        let mut ignored = Vec::new();
         // Some editors begin a file with a byte order mark.
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
             let words: Vec<_> = line.split_whitespace().collect();
@@ -64,6 +67,7 @@ impl Config {
                 [comment, ..] if comment.starts_with('#') => Ok(()),
                 [option, ..] => {
                     eprintln!("{name}:{number}: ignored {option:?}, which this app does not know");
+                    ignored.push(number);
                     Ok(())
                 }
             };
@@ -71,7 +75,7 @@ impl Config {
         }
         match (address, listener) {
             (Some(port1), Some(port2)) if port1 != port2 => {
-                Ok(Self { ports: [port1, port2], rules })
+                Ok(Self { ports: [port1, port2], rules, ignored })
             }
             _ => Err(format!("{name} needs a listener, and an address with another port").into()),
         }

@@ -29,8 +29,8 @@ use config::Config;
 use simulator::{Order, Simulator};
 
 const DEFAULT_CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/mosquitto_bridge.conf");
-const HELP: &str = "Type a sensor's number, cut, mend, reset, stop PROGRAM or start PROGRAM. \
-                    The programs are card1_monitor, card2_monitor and global_display. Ctrl+C quits.";
+const HELP: &str = "Type a sensor's number, cut, mend, reset, quit, stop PROGRAM or start PROGRAM. \
+                    The programs are card1_monitor, card2_monitor and global_display.";
 
 fn main() {
     if let Err(error) = run() {
@@ -80,6 +80,7 @@ fn parse_order(line: &str, boards: &[Board]) -> Option<Order> {
         ["cut"] => Some(Order::Cut),
         ["mend"] => Some(Order::Mend),
         ["reset"] => Some(Order::Reset),
+        ["quit"] => Some(Order::Quit),
         ["stop", id] => Some(Order::Stop { program: named(id)? }),
         ["start", id] => Some(Order::Start { program: named(id)? }),
         [number] => {

@@ -58,7 +58,8 @@ impl Simulator {
     /// The bridge copies only after this. So no old copy replaces a message before it is restored.
     fn start_all(&mut self) -> Outcome {
         self.bridge.connect()?;
-        self.programs.iter_mut().for_each(Runner::start);
+        // The display begins, so that it restores only what is from before this start.
+        self.programs.iter_mut().rev().for_each(Runner::start);
         Ok(())
     }
 
@@ -76,7 +77,7 @@ impl Simulator {
                     self.bridge.copy(message)?;
                 }
                 self.bridge.cut()?;
-                self.save()?; // What was published until now does not count as missed.
+                self.save_news()?; // What was published until now does not count as missed.
             }
             Order::Mend if self.bridge.is_cut() => {
                 self.look_at_brokers()?;
@@ -86,7 +87,7 @@ impl Simulator {
             Order::Reset => self.reset()?,
             Order::Quit => {
                 self.programs.iter_mut().for_each(Runner::stop);
-                self.save()?;
+                self.save_news()?;
                 process::exit(0);
             }
         }
@@ -94,7 +95,7 @@ impl Simulator {
     }
 
     fn look_at_brokers(&mut self) -> Outcome {
-        for message in self.save()? {
+        for message in self.save_news()? {
             if self.bridge.is_cut() {
                 self.bridge.note_missed(&message);
             }
@@ -103,11 +104,11 @@ impl Simulator {
     }
 
     /// Saves what the brokers retain. Returns the messages that were published since the last time.
-    fn save(&mut self) -> Outcome<Vec<Message>> {
+    fn save_news(&mut self) -> Outcome<Vec<Message>> {
         let mut published = Vec::new();
         for (side, broker) in Side::BOTH.into_iter().zip(&mut self.brokers) {
             for (topic, payload) in broker.take_published()? {
-                published.push(Message { side, topic, payload });
+                published.push(Message { side, topic, payload, is_old: false });
             }
         }
         if !published.is_empty() {

@@ -87,6 +87,10 @@ impl BridgeWindow {
             let (from, to, qos) = (rule.from, rule.from.other(), rule.qos as u8);
             ui.label(format!("{} {direction}: from {from} to {to}, with QoS {qos}", rule.pattern));
         }
+        if !self.config.ignored.is_empty() {
+            let text = format!("Ignored these lines of the config file: {:?}", self.config.ignored);
+            ui.colored_label(ui.visuals().warn_fg_color, text);
+        }
         ui.separator();
         let mut lists = vec![("Waiting", &log.waiting), ("Crossed", &log.crossed)];
         if log.lost.count > 0 {

@@ -1,5 +1,5 @@
-//! What rumqttc, rumqttd and eframe need in order to behave as expected. You can skip this file:
-//! a [`Connection`] is an MQTT client, and a [`Broker`] is a broker.
+//! What rumqttc, rumqttd and eframe need in order to behave as expected. To read the other files,
+//! you need only know that a [`Connection`] is an MQTT client, and a [`Broker`] is a broker.
 
 use std::collections::BTreeMap;
 use std::net::{TcpListener, TcpStream};
