@@ -196,6 +196,16 @@ fn the_states_survive_a_kill_during_a_cut() {
 }
 
 #[test]
+fn a_panic_of_rumqttd_ends_the_app() {
+    let setup = Setup::new(RULES);
+    let mut app = setup.start_settled();
+    Subscriber::new(setup.port2, "a").publish("état/x", "1", true);
+    app.wait_for("Error: panicked");
+    assert_eq!(app.exit_code(), Some(1));
+    setup.start().wait_for("[bridge] Crossed");
+}
+
+#[test]
 fn quitting_saves_the_last_click() {
     let setup = Setup::new(RULES);
     let mut app = setup.start_settled();

@@ -33,6 +33,7 @@ const HELP: &str = "Type a sensor's number, cut, mend, reset, quit, stop PROGRAM
                     The programs are card1_monitor, card2_monitor and global_display.";
 
 fn main() {
+    shared::end_at_any_panic();
     if let Err(error) = run() {
         shared::fail(error);
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use crossbeam_channel::Sender;
-use egui::{Button, CentralPanel, Context, ScrollArea, Ui, ViewportBuilder, ViewportId};
+use egui::{Button, CentralPanel, Context, ScrollArea, Ui, ViewportId};
 use egui::{Label, mutex::Mutex};
 use shared::Board;
 use shared::window::{self, Status};
@@ -39,18 +39,18 @@ pub fn open(
         Arc::new(ProgramWindow { program, board, is_open: true.into(), orders: orders.clone() })
     });
     let app = BridgeWindow { config, log, programs: programs.collect(), orders };
-    let viewport = ViewportBuilder::default().with_title("Bridge").with_position([20.0, 410.0]);
+    let viewport = window::viewport("Bridge").with_position([20.0, 410.0]);
     window::run(viewport.with_inner_size([1320.0, 260.0]), context, app)
 }
 
 impl eframe::App for BridgeWindow {
     fn ui(&mut self, ui: &mut Ui, _frame: &mut eframe::Frame) {
         CentralPanel::default().show(ui, |ui| self.draw(ui));
-        for (window, left) in self.programs.iter().zip([20.0, 465.0, 910.0]) {
+        for window in &self.programs {
             if window.is_open.load(SeqCst) {
                 let program = window.board.program;
-                let viewport = ViewportBuilder::default().with_title(program.title);
-                let viewport = viewport.with_position([left, 35.0]).with_inner_size(window::SIZE);
+                let left = 20.0 + 445.0 * window.program as f32;
+                let viewport = window::viewport(program.title).with_position([left, 35.0]);
                 let (id, window) = (ViewportId::from_hash_of(program.id), Arc::clone(window));
                 show_window(ui.ctx(), id, viewport, move |ui| {
                     CentralPanel::default().show(ui, |ui| window.draw(ui));

@@ -103,9 +103,13 @@ impl Board {
     }
 }
 
-/// Runs `work` in a thread. An error or a panic in any thread ends the whole process.
-pub fn spawn(work: impl FnOnce() -> Outcome + Send + 'static) -> thread::JoinHandle<()> {
+/// Lets a panic in any thread end the whole process, which would otherwise seem to work.
+pub fn end_at_any_panic() {
     panic::set_hook(Box::new(|panic| fail(panic)));
+}
+
+/// Runs `work` in a thread. An error ends the whole process.
+pub fn spawn(work: impl FnOnce() -> Outcome + Send + 'static) -> thread::JoinHandle<()> {
     thread::spawn(|| work().unwrap_or_else(|error| fail(error)))
 }
 
@@ -117,6 +121,7 @@ pub fn fail(error: impl Display) -> ! {
 /// Runs one program in a thread, and its window in this one. Without a display, the terminal takes
 /// the window's place. The broker is on this machine, or at `MQTT_HOST` and `MQTT_PORT`.
 pub fn run_alone(program: Program, default_port: u16) {
+    end_at_any_panic();
     let host = env::var("MQTT_HOST").unwrap_or("127.0.0.1".to_owned());
     let port = env::var("MQTT_PORT").unwrap_or(default_port.to_string());
     let Ok(port) = port.trim().parse() else { fail(format!("MQTT_PORT {port:?} is not a port")) };
@@ -126,7 +131,7 @@ pub fn run_alone(program: Program, default_port: u16) {
     let program_board = board.clone();
     let program_thread = spawn(move || (program.run)(&program_board));
 
-    // If the Lab has started this program, it sends its clicks through a pipe.
+    // A script can send clicks through a pipe, also while the window is open.
     let is_piped = !io::stdin().is_terminal();
     if is_piped {
         let board = board.clone();

@@ -78,7 +78,7 @@ fn address(board: &Board) -> String {
 pub struct Session<'a> {
     board: &'a Board,
     connection: Connection,
-    /// The topic that the program publishes on. It subscribes to it, too, so each of its messages
+    /// The one topic that the program publishes on. It subscribes to it, too, so each of its messages
     /// comes back as an *echo*.
     own_topic: String,
     awaited_echoes: usize,

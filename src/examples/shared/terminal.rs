@@ -1,4 +1,4 @@
-//! Clicks from the standard input: a sensor's number, or a line of the Lab such as `{"sensor_2": false}`.
+//! Clicks from the standard input: a sensor's number, or a line such as `{"sensor_2": false}`.
 
 use std::io::{self, BufRead};
 

@@ -5,8 +5,6 @@ use egui::{ViewportBuilder, WidgetInfo};
 
 use crate::{Board, Click, Event, States};
 
-pub const SIZE: Vec2 = vec2(430.0, 330.0);
-
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Status {
     #[default]
@@ -38,6 +36,11 @@ impl Board {
     }
 }
 
+pub fn viewport(title: &str) -> ViewportBuilder {
+    let viewport = ViewportBuilder::default().with_title(title);
+    viewport.with_inner_size([430.0, 330.0]).with_min_inner_size([300.0, 240.0])
+}
+
 /// Opens the first window, and returns when the user has closed it. Fails if there is no display.
 pub fn run(viewport: ViewportBuilder, context: Context, app: impl eframe::App) -> eframe::Result {
     context.all_styles_mut(|style| {
@@ -49,8 +52,7 @@ pub fn run(viewport: ViewportBuilder, context: Context, app: impl eframe::App) -
 }
 
 pub(crate) fn open(board: Board) -> eframe::Result {
-    let viewport = ViewportBuilder::default().with_title(board.program.title).with_inner_size(SIZE);
-    run(viewport, board.context.clone(), board)
+    run(viewport(board.program.title), board.context.clone(), board)
 }
 
 impl eframe::App for Board {
