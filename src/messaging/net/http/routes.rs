@@ -71,7 +71,6 @@ struct Listeners {
 
 /// A message to publish.
 #[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 struct Publication {
     #[schema(example = "sensors/card1")]
     topic: String,
@@ -79,19 +78,33 @@ struct Publication {
     #[schema(value_type = Option<serde_json::Value>)]
     payload: Option<Box<RawValue>>,
     /// 0, 1 or 2.
-    #[serde(default = "default_qos")]
     #[schema(maximum = 2, default = 1)]
-    qos: u8,
+    qos: Option<u8>,
     /// Whether the broker keeps the message for later subscribers. `retained` is another name for it.
-    #[serde(default, alias = "retained")]
-    retain: bool,
+    #[serde(alias = "retained")]
+    #[schema(default = false)]
+    retain: Option<bool>,
     /// The name of a bridge: then the message is only for the broker at its other end. With `internal`, it is
     /// only for this broker. If it is missing or empty, it is for this broker and the rules of its bridges.
     broker: Option<String>,
+    #[serde(flatten)]
+    #[schema(ignore)]
+    other_keys: BTreeMap<String, serde_json::Value>,
 }
 
-fn default_qos() -> u8 {
-    1
+impl Publication {
+    /// Applications add keys of their own, which are skipped. But a key that may stand for a known
+    /// one must not be: the message would silently lack its payload or an option.
+    fn doubtful_key(&self) -> Option<&String> {
+        let is_doubtful = |key: &&String| {
+            let key = key.to_lowercase();
+            let is_similar = |known: &&str| strsim::osa_distance(&key, known) <= 1;
+            self.payload.is_none()
+                || key == "qos"
+                || ["payload", "retain", "retained", "broker"].iter().any(is_similar)
+        };
+        self.other_keys.keys().find(is_doubtful)
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -471,8 +484,15 @@ impl BrokerFacts {
 
     /// Checks the body of `POST /publish`, and makes its MQTT message.
     fn message(&self, publication: Publication) -> Result<Message, Error> {
-        let Publication { topic, payload, qos, retain, broker } = publication;
-        let qos = QoS::from_level(qos);
+        if let Some(key) = publication.doubtful_key() {
+            let text = format!(
+                "unknown key `{key}`: the keys are `topic`, `payload`, `qos`, `retain` and `broker`"
+            );
+            return Err(Error::new(StatusCode::UNPROCESSABLE_ENTITY, text));
+        }
+        let Publication { topic, payload, qos, retain, broker, .. } = publication;
+        let retain = retain.unwrap_or(false);
+        let qos = QoS::from_level(qos.unwrap_or(1));
         let qos = qos.ok_or_else(|| Error::bad_request("`qos` must be 0, 1 or 2"))?;
         let parse = |topic: &str| Topic::parse(topic).map_err(Error::bad_request);
         let mut topic = parse(&topic)?;

@@ -89,6 +89,12 @@ async fn a_request_publishes_a_message() {
     let object = json!({ "topic": "a/b", "payload": { "sensor_2": false }, "qos": 2 });
     check(&mut subscriber, object, "{\"sensor_2\":false}", QoS::ExactlyOnce).await;
     check(&mut subscriber, json!({ "topic": "a/b", "qos": 0 }), "", QoS::AtMostOnce).await;
+    let unset =
+        json!({ "topic": "a/b", "payload": 1.5, "qos": null, "retained": null, "broker": null });
+    check(&mut subscriber, unset, "1.5", QoS::AtLeastOnce).await;
+    let more =
+        json!({ "topic": "a/b", "payload": "x", "timestamp": "noon", "pos": [1, { "y": 2 }] });
+    check(&mut subscriber, more, "x", QoS::AtLeastOnce).await;
     // The retain flag has two spellings, and both values of `broker` mean this broker. The key also
     // serves as the topic and the client id.
     for (key, broker) in [("retain", "internal"), ("retained", "")] {
@@ -119,6 +125,10 @@ async fn a_wrong_request_is_told_what_to_do() {
     check(post(http, &json!({ "topic": "a", "qos": 3 })).await, 400, "`qos` must be 0, 1 or 2")
         .await;
     check(post(http, &json!({ "topic": "a", "Payload": 1 })).await, 422, "Payload").await;
+    check(post(http, &json!({ "topic": "a", "message": "x" })).await, 422, "`message`").await;
+    for key in ["QoS", "retian", "Retained", "brokers"] {
+        check(post(http, &json!({ "topic": "a", "payload": "x", key: 1 })).await, 422, key).await;
+    }
     let bridge = json!({ "topic": "a", "broker": "cloud" });
     check(post(http, &bridge).await, 404, "no bridge named cloud: this broker has none").await;
     let large = json!({ "topic": "a", "payload": "x".repeat(2_000_000) });
