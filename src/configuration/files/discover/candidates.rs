@@ -123,12 +123,10 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
         return Some(Objection::Acl);
     }
     let file = name(Path::new(path)).to_lowercase();
-    let is_of_emqx = file.contains("emq") && !file.contains("vernemq");
-    let is_of_broker = !is_of_emqx
-        && ((file.contains("mosquitto") && !is_in_other_language(&lines))
-            || vernemq::as_conf(text).is_some()
-            || has_mosquitto_options(path, &lines)
-            || (lines.is_empty() && !path.contains('/') && !file.contains("acl")));
+    let is_of_broker = (file.contains("mosquitto") && !is_in_other_language(&lines))
+        || (vernemq::as_conf(text).is_some() && !has_options_of_emqx(&lines))
+        || has_mosquitto_options(path, &lines)
+        || (lines.is_empty() && !path.contains('/') && !file.contains("acl"));
     let is_example =
         has_word(path, &EXAMPLES) || words(path).last().is_none_or(|end| end != "conf");
     if !is_of_broker {
@@ -148,6 +146,12 @@ pub(super) fn objection(path: &str, text: &str) -> Option<Objection> {
     } else {
         None
     }
+}
+
+/// EMQX 4 writes its listeners as VerneMQ does, but only it has these groups of options.
+fn has_options_of_emqx(lines: &[Line<'_>]) -> bool {
+    let groups = ["node.", "zone.", "mqtt."];
+    lines.iter().any(|line| groups.iter().any(|group| line.text.trim_start().starts_with(group)))
 }
 
 /// The distinct options in the first lines that mosquitto does not have, and that are not misspellings.
@@ -275,4 +279,27 @@ pub(super) fn old_name(path: &str) -> Option<&str> {
     path.strip_suffix("/mosquitto.conf")
         .or(path.strip_suffix(".conf"))
         .filter(|name| !name.contains('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_content_tells_a_bridge_to_another_broker_from_that_brokers_own_file() {
+        let bridge = "connection cloud\naddress far:8883\ntopic plant/# both 1\n";
+        let vernemq = "listener.tcp.default = 127.0.0.1:1883\n";
+        let emqx_4 = "node.name = emqx@127.0.0.1\nlistener.tcp.external = 0.0.0.0:1883\n";
+        let emqx_5 = "node {\n  name = \"emqx@127.0.0.1\"\n}\nlisteners.tcp.default {\n}\n";
+        for name in ["hivemq.conf", "EMQX-bridge.conf", "etc/activemq.conf", "emqx.conf", "a.conf"]
+        {
+            for text in [bridge, vernemq] {
+                assert!(objection(name, text).is_none(), "{name}: {text}");
+            }
+            for text in [emqx_4, emqx_5] {
+                let objection = objection(name, text);
+                assert!(matches!(objection, Some(Objection::OtherProgram)), "{name}: {text}");
+            }
+        }
+    }
 }
