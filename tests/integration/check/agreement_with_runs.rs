@@ -67,7 +67,12 @@ fn a_bug_is_reported_until_the_receiver_has_its_cure() {
 fn the_advice_for_2_0_names_what_it_costs() {
     for (tag, lines, said, not_said) in [
         ("2.0.21", "listener_allow_anonymous true", "`allow_anonymous`", "per_listener"),
-        ("2-openssl", "listener_allow_anonymous true\nlistener 1884", "queue no messages", ":2.1`"),
+        (
+            "2.0.22-openssl",
+            "listener_allow_anonymous true\nlistener 1884",
+            "queue no messages",
+            ":2.1`",
+        ),
         ("2.0.11", "listener_allow_anonymous true\nlistener 1884", "per_listener", "queue no"),
         ("openssl", "global_plugin /usr/lib/login.so", "logins and its ACL", "remove this line"),
     ] {

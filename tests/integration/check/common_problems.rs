@@ -162,8 +162,8 @@ fn a_fault_of_the_version_in_the_compose_file_is_a_warning() {
     for (conf, faulty, sound) in [
         (
             &per_listener,
-            &["2.0.12", "2.0.15-openssl", "2.0", "2.0-openssl"][..],
-            &["2.0.11", "2", "2.1"][..],
+            &["2.0.12", "2.0.15-openssl", "2.0.22"][..],
+            &["2.0.11", "2.0.23", "2.0", "2.0-openssl", "2", "2.1"][..],
         ),
         (&local, &["2.0.11", "2.0.14"], &["2.0.16", "2.0"]),
         (&stalls, &["2.0.11"], &["latest"]),

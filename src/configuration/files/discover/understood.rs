@@ -40,8 +40,8 @@ const HARMLESS_STEPS: &str = "EXPOSE HEALTHCHECK LABEL MAINTAINER VOLUME";
 const USUAL_USERS: &str = "0 root 1883 mosquitto";
 /// The variables that only set a time zone, a language or the owner of files.
 const HARMLESS_VARIABLES: &str = "TZ LANG LC_ALL PUID PGID";
-/// The tags `2.0`, `openssl` and `2-openssl` are 2.0.22.
-const LAST_OF_2_0: u8 = 22;
+/// The tags `2.0`, `openssl` and `2-openssl` are 2.0.23.
+const LAST_OF_2_0: u8 = 23;
 
 /// What `check` knows about a key or a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
