@@ -232,6 +232,13 @@ fn page_after(buttons: &[&str], [width, height]: [u32; 2]) -> Harness<'static, P
     for button in buttons {
         page.get_by_label(button).click();
         page.run_steps(20);
+        // The dialog *Open* gets its list from a thread.
+        let until = Instant::now() + TIMEOUT;
+        while button == &"Open" && page.query_by_label_contains("Open Greenhouse").is_none() {
+            assert!(Instant::now() < until, "the systems are not listed");
+            page.step();
+        }
+        page.run_steps(5);
     }
     page
 }
