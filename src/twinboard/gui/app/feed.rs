@@ -151,6 +151,13 @@ impl Feed {
     }
 
     /// Waits until there is a newer snapshot than `shown`. Returns false after `timeout`.
+    #[cfg_attr(
+        target_arch = "wasm32",
+        expect(
+            clippy::disallowed_methods,
+            reason = "only a deferred window waits; a page has none"
+        )
+    )]
     pub(crate) fn wait_for_newer(&self, shown: &Arc<ViewContext>, timeout: Duration) -> bool {
         let is_shown = |state: &mut State| {
             state.newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, shown))
