@@ -224,8 +224,21 @@ pub fn show_window(
     // A deferred window loses a click if its frame is 250 ms late. But under Wayland, an immediate
     // one freezes while the first window is out of sight.
     if std::env::var_os("WAYLAND_DISPLAY").is_some() {
-        context.show_viewport_deferred(id, viewport, move |ui, _| draw(ui));
+        repaint_after_resize(context);
+        context.show_viewport_deferred(id, viewport, move |ui, _| {
+            repaint_after_resize(ui.ctx());
+            draw(ui);
+        });
     } else {
         context.show_viewport_immediate(id, viewport, |ui, _| draw(ui));
+    }
+}
+
+/// Under Wayland, the first frame of a new size can go into a buffer of the old size.
+fn repaint_after_resize(context: &Context) {
+    let (id, size) = (egui::Id::unique(context.viewport_id()), context.viewport_rect().size());
+    if context.data(|data| data.get_temp(id)) != Some(size) {
+        context.data_mut(|data| data.insert_temp(id, size));
+        context.request_repaint();
     }
 }
