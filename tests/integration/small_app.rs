@@ -140,7 +140,6 @@ fn cuts_and_stops_in_the_middle_of_clicks_lose_and_repeat_nothing() {
     let mut app = setup.start_settled();
     let mut all_at_1 = Subscriber::new(setup.port1, "sensors/all");
     all_at_1.expect(&["oooooo"]);
-    // Each burst takes longer than a cut waits for it.
     app.type_line(&format!("{}cut\n1\nmend\n", "1\n".repeat(299)).repeat(3));
     all_at_1.expect(&["xooooo", "oooooo"].repeat(450));
 
@@ -154,6 +153,69 @@ fn cuts_and_stops_in_the_middle_of_clicks_lose_and_repeat_nothing() {
     assert_eq!(seen.len(), 1 + 20 + 10 + 1, "{seen:?}");
     seen.dedup();
     assert_eq!(seen[1..], [&["xooooo", "oooooo"].repeat(10)[..], &["oxoooo"]].concat());
+}
+
+#[test]
+fn each_message_of_a_burst_that_a_cut_interrupts_has_crossed_or_is_listed() {
+    const CLICKS: usize = 300;
+    // With `both`, the bridge's own copies must not be listed.
+    for (rule, missed) in [("in 2", "Waiting"), ("both 2", "Waiting"), ("in 0", "Lost")] {
+        let setup = Setup::new(&RULES.replace("in 2", rule));
+        let mut app = setup.start_settled();
+        let mut at_2 = Subscriber::new(setup.port2, "sensors/card1");
+        at_2.expect(&["ooo"]);
+        order(&mut app, "stop card2_monitor", "[card2_monitor] Stopped");
+        app.type_line(&["1"; CLICKS - 1].join("\n"));
+        let (mut crossed, mut listed) = (0, 0);
+        while crossed + listed < CLICKS {
+            let line = app.next_line_with("sensors/card1");
+            if line.starts_with("[bridge] Crossed to broker 2: ") {
+                crossed += 1;
+                if crossed == CLICKS / 10 {
+                    app.type_line("cut\n2");
+                }
+            } else {
+                assert!(line.starts_with(&format!("[bridge] {missed} at broker 1: ")), "{line}");
+                listed += 1;
+            }
+        }
+        let states = ["xoo", "ooo"].repeat(CLICKS / 2);
+        at_2.expect(&states[..crossed]);
+        at_2.publish("sensors/card1", "nothing else has crossed", false);
+        at_2.expect(&["nothing else has crossed"]);
+        app.type_line("mend");
+        if missed == "Waiting" {
+            at_2.expect(&states[crossed..CLICKS - 1]);
+        }
+        at_2.expect(&["xxo"]);
+    }
+}
+
+#[test]
+fn qos_0_lists_what_it_loses_while_the_bridge_connects() {
+    const MESSAGES: usize = 2000;
+    let setup = Setup::new("topic t in 0");
+    let mut app = setup.start();
+    order(&mut app, "cut", "[bridge] Cut");
+    let mut at_1 = Subscriber::new(setup.port1, "other");
+    let mut at_2 = Subscriber::new(setup.port2, "t");
+    for number in 0..MESSAGES {
+        at_1.publish("t", &number.to_string(), false);
+        if number == MESSAGES / 10 {
+            app.type_line("mend");
+        }
+    }
+    let mut numbers = Vec::new();
+    while numbers.len() < MESSAGES {
+        let line = app.next_line_with(": t  ");
+        let (_, number) = line.rsplit_once(' ').expect("a payload");
+        if line.starts_with("[bridge] Crossed") {
+            at_2.expect(&[number]);
+        }
+        numbers.push(number.parse::<usize>().expect("a number"));
+    }
+    numbers.sort_unstable();
+    assert_eq!(numbers, Vec::from_iter(0..MESSAGES));
 }
 
 #[test]

@@ -3,16 +3,16 @@
 //!
 //! A cut ends both connections. Then the brokers queue the messages in the bridge's sessions.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crossbeam_channel::{Receiver, Sender};
-use egui::{Context, ViewportId, mutex::Mutex};
+use egui::{Context, mutex::Mutex};
 use rumqttc::{MqttOptions, Packet, QoS};
+use shared::Outcome;
 use shared::workarounds::Connection;
-use shared::{Outcome, States};
 
 use crate::config::{Config, Side};
+use crate::log::Log;
 
 #[derive(Clone, PartialEq)]
 pub struct Message {
@@ -21,23 +21,7 @@ pub struct Message {
     pub topic: String,
     pub payload: Vec<u8>,
     /// Whether it is no new message, but the retained one that a new subscription brings.
-    pub is_old: bool,
-}
-
-/// What the bridge's window shows.
-#[derive(Default)]
-pub struct Log {
-    pub is_cut: bool,
-    pub waiting: List,
-    pub lost: List,
-    pub crossed: List,
-}
-
-/// A number of messages, and a line for each of the last 100.
-#[derive(Default)]
-pub struct List {
-    pub count: usize,
-    pub lines: VecDeque<String>,
+    pub is_retained: bool,
 }
 
 pub struct Bridge {
@@ -49,14 +33,14 @@ pub struct Bridge {
     /// The bridge's own copies that its subscriptions will bring back to it.
     own_copies: Vec<Message>,
     pub log: Arc<Mutex<Log>>,
-    context: Context,
 }
 
 impl Bridge {
     pub fn new(config: Config, context: Context) -> Self {
         let (sender, arrivals) = crossbeam_channel::unbounded();
         let (connections, own_copies) = (Vec::new(), Vec::new());
-        Self { config, connections, sender, arrivals, own_copies, log: Arc::default(), context }
+        let log = Arc::new(Mutex::new(Log::new(context)));
+        Self { config, connections, sender, arrivals, own_copies, log }
     }
 
     fn options(&self, side: Side) -> MqttOptions {
@@ -71,7 +55,7 @@ impl Bridge {
             let connection = Connection::open(self.options(side), move |result| match result {
                 Ok(Packet::Publish(publish)) => {
                     let (topic, payload) = (publish.topic, publish.payload.into());
-                    let message = Message { side, topic, payload, is_old: publish.retain };
+                    let message = Message { side, topic, payload, is_retained: publish.retain };
                     sender.send(message).expect("the bridge stays");
                 }
                 Ok(_) => {}
@@ -83,10 +67,7 @@ impl Bridge {
             connection.wait_for_confirmations();
             self.connections.push(connection);
         }
-        self.report("Connected", |log| {
-            log.is_cut = false;
-            log.waiting = List::default();
-        });
+        self.log.lock().note_connected();
         Ok(())
     }
 
@@ -111,20 +92,27 @@ impl Bridge {
             true,
             message.payload.clone(),
         )?;
-        let note = if message.is_old { " (retained)" } else { "" };
-        let line = format!("to {to}{note}: {}", describe(&message));
-        self.report(&format!("Crossed {line}"), |log| log.crossed.add(line));
+        let mut log = self.log.lock();
+        log.note_crossed(&message);
         if self.config.rule_for(to, &message.topic).is_some() {
-            self.own_copies.push(Message { side: to, is_old: false, ..message });
+            let own_copy = Message { side: to, is_retained: false, ..message };
+            log.note_handled(&own_copy);
+            self.own_copies.push(own_copy);
         }
         Ok(())
     }
 
     pub fn is_cut(&self) -> bool {
-        self.connections.is_empty()
+        self.log.lock().is_cut
     }
 
     pub fn cut(&mut self) -> Outcome {
+        self.disconnect()?;
+        self.log.lock().note_cut();
+        Ok(())
+    }
+
+    fn disconnect(&mut self) -> Outcome {
         for (side, connection) in Side::BOTH.into_iter().zip(self.connections.drain(..)) {
             for rule in self.config.rules_from(side) {
                 if rule.qos == QoS::AtMostOnce {
@@ -133,56 +121,38 @@ impl Bridge {
             }
             connection.close()?;
         }
-        self.report("Cut", |log| log.is_cut = true);
+        // With QoS 0, what is under way is lost, too.
+        let survives = |message: &Message| {
+            let rule = self.config.rule_for(message.side, &message.topic);
+            rule.is_some_and(|rule| rule.qos != QoS::AtMostOnce)
+        };
+        self.own_copies.retain(survives);
+        for message in Vec::from_iter(self.arrivals.try_iter().filter(survives)) {
+            self.sender.send(message)?;
+        }
         Ok(())
     }
 
-    /// Lists a message that was published during a cut. The bridge itself does not get it now.
-    pub fn note_missed(&self, message: &Message) {
-        let Some(rule) = self.config.rule_for(message.side, &message.topic) else { return };
-        let line = format!("at {}: {}", message.side, describe(message));
-        if rule.qos == QoS::AtMostOnce {
-            self.report(&format!("Lost {line}"), |log| log.lost.add(line));
-        } else {
-            self.report(&format!("Waiting {line}"), |log| log.waiting.add(line));
+    /// Gives the log what was published at the brokers, as far as a rule asks for it.
+    pub fn note_published(&self, messages: &[Message]) {
+        let mut log = self.log.lock();
+        for message in messages {
+            if let Some(rule) = self.config.rule_for(message.side, &message.topic) {
+                log.note_published(message, rule.qos);
+            }
         }
+        log.note_look();
     }
 
-    /// Cuts the bridge, and forgets everything.
+    /// Disconnects, and forgets everything.
     pub fn erase(&mut self) -> Outcome {
-        self.cut()?;
+        self.disconnect()?;
         for side in Side::BOTH {
             shared::erase_session(self.options(side))?;
         }
         self.arrivals.try_iter().for_each(drop);
         self.own_copies.clear();
-        self.report("Reset", |log| *log = Log { is_cut: true, ..Log::default() });
+        self.log.lock().reset();
         Ok(())
     }
-
-    /// Prints a line, and changes what the window shows.
-    fn report(&self, line: &str, change: impl FnOnce(&mut Log)) {
-        change(&mut self.log.lock());
-        println!("[bridge] {line}");
-        self.context.request_repaint_of(ViewportId::ROOT);
-    }
-}
-
-impl List {
-    fn add(&mut self, line: String) {
-        self.count += 1;
-        self.lines.push_back(line);
-        if self.lines.len() > 100 {
-            self.lines.pop_front();
-        }
-    }
-}
-
-/// Any client can publish anything, so the text is cut short, and cannot control the terminal.
-fn describe(message: &Message) -> String {
-    let payload = match States::from_json(&message.payload) {
-        Ok(states) => states.to_string(),
-        Err(_) => String::from_utf8_lossy(&message.payload).into_owned(),
-    };
-    format!("{:.80}  {payload:.120}", message.topic).replace(char::is_control, " ")
 }

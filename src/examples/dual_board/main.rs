@@ -14,6 +14,7 @@ mod disk;
 #[path = "../global_display.rs"]
 #[expect(dead_code, reason = "its `main` runs it alone")]
 mod global_display;
+mod log;
 mod simulator;
 mod windows;
 
@@ -82,13 +83,12 @@ fn parse_order(line: &str, boards: &[Board]) -> Option<Order> {
         ["mend"] => Some(Order::Mend),
         ["reset"] => Some(Order::Reset),
         ["quit"] => Some(Order::Quit),
-        ["stop", id] => Some(Order::Stop { program: named(id)? }),
-        ["start", id] => Some(Order::Start { program: named(id)? }),
+        ["stop", id] => Some(Order::Stop { index: named(id)? }),
+        ["start", id] => Some(Order::Start { index: named(id)? }),
         [number] => {
             let sensor = number.parse().ok()?;
-            let program =
-                boards.iter().position(|board| board.program.sensors.contains(&sensor))?;
-            Some(Order::Toggle { program, sensor })
+            let index = boards.iter().position(|board| board.program.sensors.contains(&sensor))?;
+            Some(Order::Toggle { index, sensor })
         }
         _ => None,
     }

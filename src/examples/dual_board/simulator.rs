@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process;
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crossbeam_channel::{Receiver, select, tick};
 use shared::window::{Screen, Status};
@@ -14,11 +14,11 @@ use crate::bridge::{Bridge, Message};
 use crate::config::Side;
 use crate::disk::Disk;
 
-/// `program` is the index of a board.
+/// `index` is a program's place in the list of boards.
 pub enum Order {
-    Toggle { program: usize, sensor: u8 },
-    Stop { program: usize },
-    Start { program: usize },
+    Toggle { index: usize, sensor: u8 },
+    Stop { index: usize },
+    Start { index: usize },
     Cut,
     Mend,
     Reset,
@@ -57,6 +57,7 @@ impl Simulator {
 
     /// The bridge copies only after this. So no old copy replaces a message before it is restored.
     fn start_all(&mut self) -> Outcome {
+        self.save_published()?; // No session of the bridge has these.
         self.bridge.connect()?;
         // The display begins, so that it restores only what is from before this start.
         self.programs.iter_mut().rev().for_each(Runner::start);
@@ -65,20 +66,10 @@ impl Simulator {
 
     fn obey(&mut self, order: Order) -> Outcome {
         match order {
-            Order::Toggle { program, sensor } => self.programs[program].toggle(sensor),
-            Order::Stop { program } => self.programs[program].stop(),
-            Order::Start { program } => self.programs[program].start(),
-            Order::Cut if !self.bridge.is_cut() => {
-                // A click just before the cut still crosses.
-                let deadline = Instant::now() + Duration::from_millis(100);
-                while Instant::now() < deadline
-                    && let Ok(message) = self.bridge.arrivals().recv_deadline(deadline)
-                {
-                    self.bridge.copy(message)?;
-                }
-                self.bridge.cut()?;
-                self.save_news()?; // What was published until now does not count as missed.
-            }
+            Order::Toggle { index, sensor } => self.programs[index].toggle(sensor),
+            Order::Stop { index } => self.programs[index].stop(),
+            Order::Start { index } => self.programs[index].start(),
+            Order::Cut if !self.bridge.is_cut() => self.bridge.cut()?,
             Order::Mend if self.bridge.is_cut() => {
                 self.look_at_brokers()?;
                 self.bridge.connect()?;
@@ -87,7 +78,7 @@ impl Simulator {
             Order::Reset => self.reset()?,
             Order::Quit => {
                 self.programs.iter_mut().for_each(Runner::stop);
-                self.save_news()?;
+                self.save_published()?;
                 process::exit(0);
             }
         }
@@ -95,20 +86,17 @@ impl Simulator {
     }
 
     fn look_at_brokers(&mut self) -> Outcome {
-        for message in self.save_news()? {
-            if self.bridge.is_cut() {
-                self.bridge.note_missed(&message);
-            }
-        }
+        let published = self.save_published()?;
+        self.bridge.note_published(&published);
         Ok(())
     }
 
     /// Saves what the brokers retain. Returns the messages that were published since the last time.
-    fn save_news(&mut self) -> Outcome<Vec<Message>> {
+    fn save_published(&mut self) -> Outcome<Vec<Message>> {
         let mut published = Vec::new();
         for (side, broker) in Side::BOTH.into_iter().zip(&mut self.brokers) {
             for (topic, payload) in broker.take_published()? {
-                published.push(Message { side, topic, payload, is_old: false });
+                published.push(Message { side, topic, payload, is_retained: false });
             }
         }
         if !published.is_empty() {

@@ -10,8 +10,8 @@ use shared::Board;
 use shared::window::{self, Status};
 use shared::workarounds::show_window;
 
-use crate::bridge::{List, Log};
 use crate::config::{Config, Side};
+use crate::log::{List, Log};
 use crate::simulator::Order;
 
 struct BridgeWindow {
@@ -22,7 +22,7 @@ struct BridgeWindow {
 }
 
 struct ProgramWindow {
-    program: usize,
+    index: usize,
     board: Board,
     is_open: AtomicBool,
     orders: Sender<Order>,
@@ -35,8 +35,8 @@ pub fn open(
     orders: Sender<Order>,
     context: Context,
 ) -> eframe::Result {
-    let programs = boards.iter().cloned().enumerate().map(|(program, board)| {
-        Arc::new(ProgramWindow { program, board, is_open: true.into(), orders: orders.clone() })
+    let programs = boards.iter().cloned().enumerate().map(|(index, board)| {
+        Arc::new(ProgramWindow { index, board, is_open: true.into(), orders: orders.clone() })
     });
     let app = BridgeWindow { config, log, programs: programs.collect(), orders };
     let viewport = window::viewport("Bridge").with_position([20.0, 410.0]);
@@ -49,10 +49,10 @@ impl eframe::App for BridgeWindow {
         for window in &self.programs {
             if window.is_open.load(SeqCst) {
                 let program = window.board.program;
-                let left = 20.0 + 445.0 * window.program as f32;
+                let left = 20.0 + 445.0 * window.index as f32;
                 let viewport = window::viewport(program.title).with_position([left, 35.0]);
-                let (id, window) = (ViewportId::from_hash_of(program.id), Arc::clone(window));
-                show_window(ui.ctx(), id, viewport, move |ui| {
+                let window = Arc::clone(window);
+                show_window(ui.ctx(), program.window_id(), viewport, move |ui| {
                     CentralPanel::default().show(ui, |ui| window.draw(ui));
                 });
             }
@@ -75,7 +75,7 @@ impl BridgeWindow {
                 let is_reset = order_button(ui, "Reset", Order::Reset, &self.orders);
                 for window in self.programs.iter().filter(|window| !window.is_open.load(SeqCst)) {
                     let text = format!("Start {}", window.board.program.title);
-                    let start = Order::Start { program: window.program };
+                    let start = Order::Start { index: window.index };
                     if order_button(ui, &text, start, &self.orders) || is_reset {
                         window.is_open.store(true, SeqCst);
                     }
@@ -115,19 +115,19 @@ fn draw_list(ui: &mut Ui, title: &str, list: &List) {
 
 impl ProgramWindow {
     fn draw(&self, ui: &mut Ui) {
-        let program = self.program;
+        let index = self.index;
         ui.horizontal(|ui| {
             if self.board.screen.lock().status == Status::Stopped {
-                order_button(ui, "Start", Order::Start { program }, &self.orders);
+                order_button(ui, "Start", Order::Start { index }, &self.orders);
             } else {
-                order_button(ui, "Stop", Order::Stop { program }, &self.orders);
+                order_button(ui, "Stop", Order::Stop { index }, &self.orders);
             }
             ui.heading(self.board.program.title);
         });
         window::draw(ui, &self.board);
         // Closing the window stops the program. The bridge's window then offers to start it.
         if ui.input(|input| input.viewport().close_requested()) {
-            self.orders.send(Order::Stop { program }).expect("the simulator runs");
+            self.orders.send(Order::Stop { index }).expect("the simulator runs");
             self.is_open.store(false, SeqCst);
             ui.request_repaint_of(ViewportId::ROOT);
         }

@@ -40,6 +40,13 @@ pub struct Program {
     pub run: fn(&Board) -> Outcome,
 }
 
+impl Program {
+    /// The id of its window in the app `dual_board`.
+    pub fn window_id(&self) -> ViewportId {
+        ViewportId::from_hash_of(self.id)
+    }
+}
+
 /// What a program reacts to.
 pub enum Event {
     /// The broker has accepted a connection: the first one, or a new one after a failure.
@@ -80,7 +87,7 @@ impl Board {
         change(&mut self.screen.lock());
         println!("[{}] {line}", self.program.id);
         self.context.request_repaint_of(ViewportId::ROOT);
-        self.context.request_repaint_of(ViewportId::from_hash_of(self.program.id));
+        self.context.request_repaint_of(self.program.window_id());
     }
 
     pub fn show(&self, states: &States) {

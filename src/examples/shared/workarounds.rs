@@ -148,10 +148,10 @@ impl Broker {
                                             "max_payload_size": 1_000_000 } } }
         }))?);
         let (mut subscriber, traffic) = rumqttd.link("traffic")?;
-        subscriber.subscribe("#")?;
         let (requests, answers) = rumqttd.link("disk")?;
         let mut broker = Self { traffic, requests, answers };
         broker.retain(retained)?;
+        subscriber.subscribe("#")?;
         crate::spawn(move || Err(format!("broker {port} has ended: {:?}", rumqttd.start()).into()));
         while TcpStream::connect(("127.0.0.1", port)).is_err() {
             thread::sleep(Duration::from_millis(10));
@@ -197,7 +197,7 @@ impl Broker {
         let mut published = Vec::new();
         loop {
             match self.traffic.recv_deadline(Instant::now()) {
-                Ok(Some(Notification::Forward(forward))) => {
+                Ok(Some(Notification::Forward(forward))) if !forward.publish.retain => {
                     let protocol::Publish { topic, payload, .. } = forward.publish;
                     published.push((String::from_utf8(topic.into())?, payload.into()));
                 }

@@ -72,11 +72,21 @@ impl Example {
     /// Waits for the next line with this text, and returns the lines before it.
     #[track_caller]
     pub fn wait_for(&self, text: &str) -> Vec<String> {
+        self.read_until(text).0
+    }
+
+    #[track_caller]
+    pub fn next_line_with(&self, text: &str) -> String {
+        self.read_until(text).1
+    }
+
+    #[track_caller]
+    fn read_until(&self, text: &str) -> (Vec<String>, String) {
         let deadline = Instant::now() + TIMEOUT;
         let mut before = Vec::new();
         while let Ok(line) = self.lines.recv_deadline(deadline) {
             if line.contains(text) {
-                return before;
+                return (before, line);
             }
             before.push(line);
         }
