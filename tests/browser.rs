@@ -9,6 +9,7 @@
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,6 +21,7 @@ use egui_kittest::{Harness, Node};
 use serde_json::{Value, json};
 use twinboard::executables::{Browser, Page};
 use twinboard_configuration::conf::builtin;
+use twinboard_configuration::system::System;
 use twinboard_execution::run::spec::RunSpec;
 use twinboard_execution::run::timeline::Timeline;
 
@@ -201,9 +203,9 @@ impl Chromium {
 
 impl Drop for Chromium {
     fn drop(&mut self) {
-        if !std::thread::panicking() {
-            self.ask("DELETE", "", &Value::Null);
-        }
+        // Chromium would outlive its driver. A second panic would end all tests.
+        let closed = catch_unwind(AssertUnwindSafe(|| self.ask("DELETE", "", &Value::Null)));
+        assert!(closed.is_ok() || std::thread::panicking(), "Chromium does not end");
     }
 }
 
@@ -232,10 +234,10 @@ fn page_after(buttons: &[&str], [width, height]: [u32; 2]) -> Harness<'static, P
     for button in buttons {
         page.get_by_label(button).click();
         page.run_steps(20);
-        // The dialog *Open* gets its list from a thread.
+        // Here, a thread does the jobs, such as drawing the systems for *Open*.
         let until = Instant::now() + TIMEOUT;
-        while button == &"Open" && page.query_by_label_contains("Open Greenhouse").is_none() {
-            assert!(Instant::now() < until, "the systems are not listed");
+        while page.query_all_by_role(Role::ProgressIndicator).next().is_some() {
+            assert!(Instant::now() < until, "the job of {button} does not end");
             page.step();
         }
         page.run_steps(5);
@@ -458,6 +460,15 @@ fn open_leads_to_another_system_on_a_phone() {
 }
 
 #[test]
+fn the_help_of_the_page_names_no_file_and_no_key_of_the_desktop() {
+    let page = page_after(&["Menu", "Help and keys"], [1340, 1060]);
+    page.get_by_label("Click a sensor");
+    for text in ["README.md", "F9"] {
+        assert!(page.query_by_label_contains(text).is_none(), "{text}");
+    }
+}
+
+#[test]
 fn a_reload_keeps_the_edits_and_the_size() {
     let (_server, address, _turn) = serve();
     let chromium = Chromium::start([1340, 1060]);
@@ -475,7 +486,8 @@ fn a_reload_keeps_the_edits_and_the_size() {
     chromium.touch("Save run");
     let link = chromium.wait_for("/url", |url| url.contains("#tb1:"));
     let folder = RunSpec::read(&link).expect("a run").last_folder().expect("its files");
-    assert_eq!(folder.files["scenario.toml"].matches("[[board]]").count(), 3);
+    let scenario = folder.open("lab").expect("a scenario");
+    assert_eq!(System::build(&folder.name, scenario).expect("a system").hosts.len(), 3);
 
     reload();
     chromium.touch("A+");

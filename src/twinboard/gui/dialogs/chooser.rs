@@ -125,6 +125,10 @@ impl Chooser {
         self.scenarios.is_some()
     }
 
+    pub(crate) fn is_in_page(&self) -> bool {
+        self.scenarios.as_ref().is_some_and(Scenarios::are_in_page)
+    }
+
     /// Remembers that a lesson was finished, and offers the next one.
     pub(crate) fn finish_lesson(&mut self, name: &str) {
         if let Some(scenarios) = &mut self.scenarios {

@@ -4,7 +4,7 @@ use egui::{Label, Ui};
 use twinboard_configuration::system::System;
 
 use crate::gui::style::theme;
-use crate::gui::widgets::{IN_BROWSER, dialog};
+use crate::gui::widgets::dialog;
 
 const KEYS: [(&str, &str); 10] = [
     ("1 to 6", "Click a sensor"),
@@ -26,15 +26,15 @@ const DESKTOP_KEYS: [(&str, &str); 3] = [
 ];
 
 /// Shows the dialog *Help and keys*. Returns whether it stays open.
-pub(super) fn show(ui: &Ui, system: &System) -> bool {
+pub(super) fn show(ui: &Ui, system: &System, is_in_page: bool) -> bool {
     let shown = dialog::show(ui, &system.title, dialog::SMALL + 60.0, |ui| {
         dialog::scrolled(ui, 0.0, |ui| {
             ui.add(Label::new(&system.description).wrap());
-            if !IN_BROWSER {
+            if !is_in_page {
                 ui.add(Label::new(crate::gui::WHERE_THE_MANUAL_IS).wrap());
             }
             ui.separator();
-            let desktop_keys: &[_] = if IN_BROWSER { &[] } else { &DESKTOP_KEYS };
+            let desktop_keys: &[_] = if is_in_page { &[] } else { &DESKTOP_KEYS };
             for &(key, text) in KEYS.iter().chain(desktop_keys) {
                 ui.horizontal_top(|ui| {
                     ui.scope(|ui| {

@@ -287,7 +287,7 @@ impl Lab {
             self.what_if.show(ui, &cx.system, status, outbox);
             self.save_run.show(ui, status, outbox);
         }
-        self.shows_help = self.shows_help && help::show(ui, &cx.system);
+        self.shows_help = self.shows_help && help::show(ui, &cx.system, self.chooser.is_in_page());
         self.fresh_start.show(ui, cx, outbox);
         consent::show(ui, cx, outbox);
         match self.export.show(ui, cx) {

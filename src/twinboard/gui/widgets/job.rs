@@ -9,7 +9,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, RecvTimeoutError};
-use egui::{Context, Id, Ui};
+use egui::{Context, Id, Role, Sense, Ui, WidgetInfo};
 use twinboard_execution::run::slices::next_slice;
 use web_time::Instant;
 
@@ -157,7 +157,8 @@ pub(crate) fn show_progress(ui: &mut Ui, text: &str) {
     const DOTS: u8 = 8;
     ui.horizontal(|ui| {
         let size = theme::sizes(ui).text;
-        let (_, rect) = ui.allocate_space(egui::Vec2::splat(size));
+        let (rect, ring) = ui.allocate_exact_size(egui::Vec2::splat(size), Sense::hover());
+        ring.widget_info(|| WidgetInfo::new(Role::ProgressIndicator));
         let steps = ui.input(|input| input.time) / SPINNER_STEP.as_secs_f64();
         for dot in 0..DOTS {
             let angle = std::f32::consts::TAU * f32::from(dot) / f32::from(DOTS);
