@@ -219,6 +219,27 @@ fn qos_0_lists_what_it_loses_while_the_bridge_connects() {
 }
 
 #[test]
+fn what_a_full_queue_drops_is_listed_as_lost() {
+    const MESSAGES: usize = 24;
+    let setup = Setup::new("topic t in 2");
+    let mut app = setup.start();
+    order(&mut app, "cut", "[bridge] Cut");
+    let mut at_1 = Subscriber::new(setup.port1, "other");
+    let mut at_2 = Subscriber::new(setup.port2, "t");
+    let payload = |number| format!("{number} {}", "x".repeat(990_000));
+    for number in 0..MESSAGES {
+        at_1.publish("t", &payload(number), false);
+        app.wait_for(&format!("[bridge] Waiting at broker 1: t  {number} "));
+    }
+    app.type_line("mend");
+    let first = at_2.receive();
+    let lost = (1..MESSAGES).find(|number| payload(*number) == first).expect("a later message");
+    for number in 0..lost {
+        app.wait_for(&format!("[bridge] Lost at broker 1: t  {number} "));
+    }
+}
+
+#[test]
 fn card_1_keeps_its_last_click_through_a_restart_during_a_cut() {
     let setup = Setup::new(RULES);
     let mut app = setup.start_settled();

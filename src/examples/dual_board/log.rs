@@ -13,7 +13,7 @@ use shared::States;
 use crate::bridge::Message;
 
 /// After this many looks at the brokers without any message, nothing is under way any more.
-const LOOKS_UNTIL_QUIET: usize = 50;
+const LOOKS_UNTIL_QUIET: usize = 100;
 
 #[derive(Default)]
 pub struct Log {
@@ -76,8 +76,7 @@ impl Log {
 
     fn note_missed(&mut self, line: String, qos: QoS) {
         if qos == QoS::AtMostOnce {
-            self.report(&format!("Lost {line}"));
-            self.lost.add(line);
+            self.note_lost(line);
         } else {
             self.report(&format!("Waiting {line}"));
             self.waiting.add(line.clone());
@@ -85,14 +84,18 @@ impl Log {
         }
     }
 
-    /// A message with QoS 0 is also lost while the bridge connects. Only the silence after it shows that.
+    fn note_lost(&mut self, line: String) {
+        self.report(&format!("Lost {line}"));
+        self.lost.add(line);
+    }
+
+    /// A full queue loses messages, too, and so does QoS 0 while the bridge connects. Only the silence
+    /// afterwards shows that.
     pub fn note_look(&mut self) {
         self.quiet_looks += 1;
         if !self.is_cut && self.quiet_looks == LOOKS_UNTIL_QUIET {
-            for (line, qos) in mem::take(&mut self.under_way) {
-                if qos == QoS::AtMostOnce {
-                    self.note_missed(line, qos);
-                }
+            for (line, _) in mem::take(&mut self.under_way) {
+                self.note_lost(line);
             }
         }
     }

@@ -94,7 +94,7 @@ impl BridgeWindow {
         ui.separator();
         let mut lists = vec![("Waiting", &log.waiting), ("Crossed", &log.crossed)];
         if log.lost.count > 0 {
-            lists.push(("Lost with QoS 0", &log.lost));
+            lists.push(("Lost", &log.lost));
         }
         ui.columns(lists.len(), |columns| {
             for (ui, (title, list)) in columns.iter_mut().zip(lists) {
