@@ -215,7 +215,7 @@ fn qos_0_lists_what_it_loses_while_the_bridge_connects() {
         numbers.push(number.parse::<usize>().expect("a number"));
     }
     numbers.sort_unstable();
-    assert_eq!(numbers, Vec::from_iter(0..MESSAGES));
+    assert_eq!(numbers, (0..MESSAGES).collect::<Vec<_>>());
 }
 
 #[test]
