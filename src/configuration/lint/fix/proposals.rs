@@ -57,6 +57,10 @@ fn for_store(conf: &Config, cause: LossCause) -> Option<Vec<BrokerOption>> {
         if let Some(StoreRival::NeedsOwnFile(file)) =
             site.and_then(|site| site.store_rival.as_ref())
         {
+            // The file may be a part of a main file, whose stored data another name would hide.
+            if site.is_some_and(|site| site.location == Location::Unknown) {
+                return None;
+            }
             options.push(BrokerOption::File(file.clone()));
         }
     }

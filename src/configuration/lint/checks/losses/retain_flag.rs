@@ -51,7 +51,8 @@ fn how_to_keep_flag(system: &System, link: &Link<'_>) -> Correction {
         );
     }
     let (expiry, seconds) = BridgeOption::SessionExpiry.line();
-    let needs_expiry = !link.settings.cleansession && link.settings.session_expiry_s == 0;
+    // A clean session needs it, too: the same answer advises a persistent one.
+    let needs_expiry = link.settings.session_expiry_s == 0;
     if needs_expiry && !link.conf.may_know(expiry) {
         return Correction::by_hand(
             "if the remote broker is mosquitto, remove `try_private false`; others need \
