@@ -130,10 +130,6 @@ fn a_packet_that_would_crash_it_closes_only_its_own_connection() {
         let mut stream = TcpStream::connect(address).expect("it listens");
         stream.write_all(&connect_packet("mortal", 60, Some("übel"))).expect("sent");
         wait_for_cause(world, &["mortal", "übel", "ASCII"]);
-        let mut member = Client::new("member", false);
-        member.connect(address).expect("it connects");
-        member.subscribe("$share/g/a", QoS::AtLeastOnce).expect_err("its connection is closed");
-        wait_for_cause(world, &["member", "$share/g/a"]);
 
         let mut other = subscriber(world, "board1", "salon/état");
         other.publish("salon/état", "21", QoS::AtLeastOnce, false).expect("sent");

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::time::Duration;
 
 use twinboard_configuration::files::folder::Folder;
 use twinboard_configuration::system::{Action, BridgeName, Command, System};
 use twinboard_execution::trace::Event;
 use twinboard_execution::verdict::account::Outcome;
 use twinboard_execution::world::Snapshot;
-use twinboard_messaging::mqtt::packet::{Connect, Notice, ProtocolLevel, Unsubscribe};
+use twinboard_messaging::mqtt::packet::{Connect, Notice, ProtocolLevel, Subscribe, Unsubscribe};
 use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, QoS};
 
 use crate::common::answer::{OPEN, assert_says};
@@ -145,9 +146,36 @@ fn a_client_that_is_turned_away_gets_a_cause() {
         let mut stream = TcpStream::connect(address).expect("it listens");
         stream.write_all(&connect_packet("patient", 0, None)).expect("sent");
         wait_for_cause(world, &["patient", "keep-alive of 0"]);
-        let mut curious = subscriber(world, "hub", "curious");
-        curious.subscribe("$SYS/#", QoS::AtMostOnce).expect_err("its connection is closed");
-        wait_for_cause(world, &["curious", "$SYS/#"]);
+    });
+}
+
+#[test]
+fn a_filter_that_rumqttd_does_not_take_fails_and_the_connection_stays() {
+    run_hub(|world| {
+        let mut viewer = Client::new("viewer", false);
+        viewer.connect(address(world, "hub")).expect("it connects");
+        // The return codes are those of MQTT 3.1.1, section 3.9.3.
+        let requests: [(&[&str], &[u8]); 3] = [
+            (&["$SYS/#", "t", "$x"], &[0x80, 1, 0x80]),
+            (&["$SYS/broker/uptime"], &[0x80]),
+            (&["u", "$share/g/v"], &[1, 0x80]),
+        ];
+        for (id, (filters, codes)) in (100..).zip(requests) {
+            let filters = filters.iter().map(|text| Filter::parse(text).expect("a filter"));
+            let filters = filters.map(|filter| (filter, QoS::AtLeastOnce.into())).collect();
+            let request = Subscribe::new(PacketId::new(id).expect("not 0"), filters);
+            viewer.send(&Packet::Subscribe(request)).expect("it is connected");
+            let answer = viewer.read(Duration::from_mins(1)).expect("it is connected");
+            let Some(Packet::SubAck(answer)) = answer else { panic!("{answer:?}") };
+            assert_eq!(
+                answer.reasons.iter().map(|reason| reason.code()).collect::<Vec<_>>(),
+                codes
+            );
+        }
+        viewer.publish("t", "1", QoS::AtLeastOnce, false).expect("it is connected");
+        while !matches!(viewer.receive().expect("a packet"), ClientEvent::Arrived(_)) {}
+        wait_for_cause(world, &["viewer", "$SYS/#", "begins with $"]);
+        wait_for_cause(world, &["viewer", "$share/g/v", "can crash"]);
     });
 }
 

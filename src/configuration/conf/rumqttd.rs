@@ -37,7 +37,8 @@ pub fn size_in_log(topic: &Topic, payload: &[u8]) -> usize {
     (4 + topic.as_str().len() + payload.len()).min(SEGMENT_BYTES)
 }
 
-/// Why rumqttd or its adapter closes a connection. Neither sends an answer first.
+/// Why rumqttd or its adapter refuses a filter in the SUBACK, or else closes the connection without
+/// an answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Refusal {
@@ -58,14 +59,11 @@ pub enum Refusal {
     SharedFilter(String),
 }
 
-/// Whether rumqttd accepts a packet from a client with this kind of session.
-pub fn check_packet(packet: &Packet, is_clean_session: bool) -> Result<(), Refusal> {
+/// Whether a connection to rumqttd survives a packet. It does survive a refused subscription.
+pub fn check_packet(packet: &Packet) -> Result<(), Refusal> {
     match packet {
         Packet::Connect(connect) => check_connect(connect),
         Packet::Publish(publish) => check_message(&publish.topic, &publish.payload, publish.qos),
-        Packet::Subscribe(request) => request.filters.iter().try_for_each(|(filter, options)| {
-            check_subscription(filter.as_str(), options.qos > QoS::AtMostOnce, is_clean_session)
-        }),
         _ => Ok(()),
     }
 }

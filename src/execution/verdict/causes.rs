@@ -95,10 +95,8 @@ pub enum Cause {
     Overlap,
     /// A client has received a command again, because that is retained.
     RetainedCommand,
-    /// Some retained messages have not come, as when a queue is full.
+    /// Some retained messages have not come, and no packet shows why.
     RetainedMissing,
-    /// Retained messages have not come, and the broker does not seem to have them any more.
-    RetainedGone,
     /// Retained messages have not come, because a broker without persistence has restarted.
     NoPersistence,
     /// A packet or a message exceeds a size limit of the broker or of its receiver.
@@ -125,8 +123,6 @@ pub enum Cause {
 pub enum RumqttdLimit {
     /// It does not accept a client's CONNECT.
     Connect,
-    /// It has closed a connection at a SUBSCRIBE.
-    Subscribe,
     /// It has closed a connection at a PUBLISH.
     Publish,
     /// It has not sent a client all its retained messages.
@@ -164,10 +160,7 @@ pub enum RumqttdLimit {
 impl RumqttdLimit {
     /// Whether it concerns only one client, and not the messages of others.
     fn is_of_client(self) -> bool {
-        matches!(
-            self,
-            Self::Connect | Self::Subscribe | Self::Publish | Self::Retained | Self::TakeoverWill
-        )
+        matches!(self, Self::Connect | Self::Publish | Self::Retained | Self::TakeoverWill)
     }
 }
 
@@ -295,6 +288,8 @@ impl Causes {
     pub(super) fn refused(&mut self, session: &SessionKey, reason: &dyn fmt::Display) {
         let SessionKey { broker, client } = session;
         let reason = self.explain(broker, &reason.to_string());
+        let client =
+            if client.as_str().is_empty() { "a client without an id" } else { client.as_str() };
         self.add(Cause::Refused, session, || format!("{broker} refuses {client}: {reason}"));
     }
 
@@ -302,7 +297,7 @@ impl Causes {
         &mut self,
         session: &SessionKey,
         filter: &Filter,
-        reason: Reason,
+        reason: &dyn fmt::Display,
     ) {
         let SessionKey { broker, client } = session;
         self.add(Cause::SubscriptionRefused, session, || {
@@ -410,7 +405,7 @@ impl Causes {
 impl Cause {
     /// Whether its sentence says what a broker has refused, and why. Only equal ones are merged.
     fn is_refusal(self) -> bool {
-        use RumqttdLimit::{Connect, Publish, RelayMessage, Subscribe};
+        use RumqttdLimit::{Connect, Publish, RelayMessage};
         matches!(
             self,
             Self::Refused
@@ -421,7 +416,7 @@ impl Cause {
                 | Self::PacketLimit
                 | Self::StoreFails
                 | Self::Dropped(_)
-                | Self::Rumqttd(Connect | Subscribe | Publish | RelayMessage)
+                | Self::Rumqttd(Connect | Publish | RelayMessage)
         )
     }
 
@@ -512,9 +507,9 @@ impl Cause {
                 "let the publisher wait for each ACK, and go back to the primary when the standby \
                  answers ERROR"
             }
-            Self::Rumqttd(
-                RumqttdLimit::Connect | RumqttdLimit::Subscribe | RumqttdLimit::Publish,
-            ) => "change that in the client, or use the engine native or mosquitto",
+            Self::Rumqttd(RumqttdLimit::Connect | RumqttdLimit::Publish) => {
+                "change that in the client, or use the engine native or mosquitto"
+            }
             Self::Rumqttd(
                 RumqttdLimit::Unsubscribe
                 | RumqttdLimit::UnsubscribeAnswers
@@ -552,10 +547,6 @@ impl Cause {
                 "if it needs them, give it a persistent session, which queues messages of QoS 1 and 2 \
                  for its client id"
             }
-            Self::RetainedGone => {
-                "if the broker has restarted since they were published, it needs \
-                 `persistence true`; otherwise, check its ACL"
-            }
             Self::NoPersistence => {
                 "write `persistence true` in the broker's config file, or publish the state again \
                  after each connection"
@@ -587,10 +578,6 @@ impl Cause {
                 "publish commands without the retain flag, and delete this one with an empty \
                  retained message"
             }
-            Self::RetainedMissing => {
-                "raise the broker's `max_queued_messages`, or subscribe with QoS 0; also check \
-                 its ACL"
-            }
             Self::TooLarge => "send smaller messages, or raise the limit",
             Self::PacketLimit => "raise `max_packet_size` in that broker's config file",
             Self::Ignored => {
@@ -616,6 +603,7 @@ impl Cause {
             | Self::Dropped(_)
             | Self::WaitsForPartner
             | Self::Unprocessed
+            | Self::RetainedMissing
             | Self::OldName => return None,
         })
     }

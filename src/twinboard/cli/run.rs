@@ -18,11 +18,14 @@ use twinboard_configuration::system::System;
 use twinboard_execution::engine::mosquitto_conf::{Replacements, derive_conf};
 use twinboard_execution::engine::{free_ports, mosquitto};
 use twinboard_execution::report::Report;
+use twinboard_execution::verdict::Note;
+use twinboard_execution::world::live::data::Data;
 use twinboard_execution::world::live::data::last_use::LastUse;
 use twinboard_execution::world::live::{self, Options, PortChoice};
 use twinboard_messaging::text::visible;
 
 use super::data::owner::Owner;
+use super::data::saved_files::SavedFiles;
 use super::overwriting::{CommandFiles, Inputs};
 use super::process::output::{self, errln};
 use super::process::{signals, terminal};
@@ -70,10 +73,12 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     if root.shares_data_with_scripts() {
         LastUse::note_script(&data, &system);
     }
+    let mut causes = Vec::new();
     if has_state_of_other_files {
         errln!(
-            "The files have changed, and the earlier states are restored; `--fresh` starts without them."
+            "The files have changed, and their stored data is kept; `--fresh` starts without it."
         );
+        causes.extend(brokers_without_their_data(&system, &data));
     }
     let by_hand = if run.by_hand { Some(run.step_input(&folder)?) } else { None };
     let trace_sink = run.report_args.trace_sink(&system, Some(offset))?;
@@ -83,7 +88,7 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
         entries: trace_sink.listener(),
         folder: folder.path().map(Into::into),
         allows_commands: run.allow_commands,
-        ..Options::new(data, open::program_path()?, offset)
+        ..Options::new(data.clone(), open::program_path()?, offset)
     };
     let (stop, stopped) = bounded(1);
     signals::on_stop(move || drop(stop))?;
@@ -93,9 +98,31 @@ pub(crate) fn run(run: &Run, offset: UtcOffset) -> anyhow::Result<ExitCode> {
     // Before the end of the world, so that the shutdown is not part of the trace.
     let history = trace_sink.finish();
     live.end();
-    let report = report?;
+    let mut report = report?;
+    if !folder.is_draft() && SavedFiles::compare(&data, &folder) == SavedFiles::Changed {
+        causes.push(Note::cause(
+            "the system's files were edited during this run, which reads them only at its start",
+        ));
+    }
+    report.verdict.notes.extend(causes);
     let real_system = RealSystem::of(&folder, &system, false);
     run.report_args.show(report, &system, &real_system, history, offset)
+}
+
+/// A cause for each broker that has stored data, and does not read it.
+fn brokers_without_their_data(system: &System, data: &Data) -> impl Iterator<Item = Note> {
+    let forgetful = system.brokers().filter(|(_, host, broker)| {
+        let obeys_option =
+            matches!(broker.engine, Engine::Native | Engine::Mosquitto | Engine::Rumqttd);
+        obeys_option && !broker.settings.persistence && data.has_state_of(&host.name)
+    });
+    forgetful.map(|(_, host, _)| {
+        Note::cause(format!(
+            "`{}` has no persistence, so it has started without its earlier sessions, queues and \
+             retained messages",
+            host.name
+        ))
+    })
 }
 
 fn play_script(

@@ -1,5 +1,5 @@
 //! Rejects the packets that would crash rumqttd. Such a packet closes its own connection,
-//! and the log says why.
+//! and the log says why. A filter that rumqttd does not take is left out, and fails in the SUBACK.
 //!
 //! rumqttd also panics at a CONNECT if it could not write the CONNACK of the last connection with
 //! that client id, because it cleans up only after later errors [rumqttd 0.20, `server/broker.rs`].
@@ -23,7 +23,8 @@ use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
 use rumqttd::protocol::{
-    ConnectReturnCode, Error, Packet, PingReq, Protocol, PubComp, PubCompReason, QoS,
+    ConnectReturnCode, Error, Filter, Packet, PingReq, Protocol, PubComp, PubCompReason, QoS,
+    SubscribeReasonCode,
 };
 use twinboard_configuration::conf::rumqttd::{
     Refusal, check_client_id, check_subscription, check_topic,
@@ -44,6 +45,8 @@ pub(super) struct Guarded<P> {
     pings: RefCell<VecDeque<Ping>>,
     /// The packet ids of the messages with QoS 2 whose PUBREL rumqttd expects.
     unreleased: VecDeque<u16>,
+    /// For each SUBSCRIBE that rumqttd has not answered yet, whether it has got each of its filters.
+    subscribes: RefCell<VecDeque<(u16, Vec<bool>)>>,
     has_disconnected: bool,
 }
 
@@ -70,12 +73,13 @@ impl Client {
                 will.iter().try_for_each(|will| check_raw_topic(&will.topic))
             }
             Packet::Publish(publish, _) => check_raw_topic(&publish.topic),
-            Packet::Subscribe(request, _) => request.filters.iter().try_for_each(|filter| {
-                let is_acknowledged = filter.qos != QoS::AtMostOnce;
-                check_subscription(&filter.path, is_acknowledged, self.is_clean_session)
-            }),
             _ => Ok(()),
         }
+    }
+
+    fn may_subscribe(&self, filter: &Filter) -> bool {
+        check_subscription(&filter.path, filter.qos != QoS::AtMostOnce, self.is_clean_session)
+            .is_ok()
     }
 }
 
@@ -145,6 +149,11 @@ impl<P: Protocol> Protocol for Guarded<P> {
                 publish.payload = Bytes::copy_from_slice(&publish.payload);
                 self.unreleased.extend(qos2_id);
             }
+            Packet::Subscribe(request, _) if let Some(client) = &self.client => {
+                let are_taken = request.filters.iter().map(|it| client.may_subscribe(it)).collect();
+                self.subscribes.get_mut().push_back((request.pkid, are_taken));
+                request.filters.retain(|filter| client.may_subscribe(filter));
+            }
             Packet::PubRel(release, _) => {
                 let Some(index) = self.unreleased.iter().position(|id| *id == release.pkid) else {
                     return Ok(self.ping(Ping::ForPubrel(release.pkid)));
@@ -156,7 +165,7 @@ impl<P: Protocol> Protocol for Guarded<P> {
         Ok(packet)
     }
 
-    fn write(&self, packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
+    fn write(&self, mut packet: Packet, buffer: &mut BytesMut) -> Result<usize, Error> {
         if self.has_disconnected {
             return Err(Error::InvalidProtocol);
         }
@@ -166,6 +175,16 @@ impl<P: Protocol> Protocol for Guarded<P> {
             self.protocol.write(packet, &mut self.connack.borrow_mut())?;
             self.needs_ping.set(true);
             return Ok(0);
+        }
+        if let Packet::SubAck(answer, _) = &mut packet
+            && let Some((_, are_taken)) =
+                self.subscribes.borrow_mut().pop_front_if(|(pkid, _)| *pkid == answer.pkid)
+        {
+            let mut granted = std::mem::take(&mut answer.return_codes).into_iter();
+            for is_taken in are_taken {
+                let code = if is_taken { granted.next() } else { None };
+                answer.return_codes.push(code.unwrap_or(SubscribeReasonCode::Failure));
+            }
         }
         let connack = self.connack.take();
         buffer.extend_from_slice(&connack);
@@ -199,6 +218,7 @@ mod tests {
             needs_ping: Cell::default(),
             pings: RefCell::default(),
             unreleased: VecDeque::new(),
+            subscribes: RefCell::default(),
             has_disconnected: false,
         };
         let mut sent = BytesMut::new();

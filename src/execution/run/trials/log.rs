@@ -14,7 +14,7 @@ use twinboard_messaging::broker::inventory::PayloadDigest;
 use twinboard_messaging::broker::{self, StateChange};
 use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::packet::{Connect, Publish, Will};
-use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, Topic};
+use twinboard_messaging::mqtt::{ClientId, Filter, Packet, PacketId, Reason, Topic};
 
 use super::Subject;
 use super::series::{BEAT, CHANGING_TOPICS, Series, differing_ids};
@@ -70,6 +70,8 @@ pub(super) struct Log {
     pub attempts: u64,
     /// How often a CONNACK has refused it.
     pub refusals: u64,
+    /// The reason code of the last one.
+    pub last_refusal: Option<Reason>,
     /// When it has last tried to connect during a failure.
     pub last_attempt: Option<Duration>,
     /// When it has last sent PINGREQ.
@@ -265,7 +267,10 @@ impl Log {
         let Some(unacknowledged) = self.links.get_mut(&number) else { return };
         let Some(link) = self.tracker.connection(number) else { return };
         match packet {
-            Packet::ConnAck(_) if !link.is_accepted => self.refusals += 1,
+            Packet::ConnAck(answer) if !link.is_accepted => {
+                self.refusals += 1;
+                self.last_refusal = Some(answer.reason);
+            }
             Packet::ConnAck(_) if matches!(transition, Some(Transition::ConnAck)) => {
                 self.record_accepted(number);
             }

@@ -260,7 +260,7 @@ fn miss_text(miss: Miss, broker: &str, via: &str) -> String {
         Miss::RulesChanged => format!("the rules of {via} were changed meanwhile"),
         Miss::OtherAddress => format!("{via} sent it to another of its addresses"),
         Miss::SameId => "another client with the same id had taken over the session".to_owned(),
-        Miss::NotSent => format!("not sent to {via} by {broker}, which gives no reason"),
+        Miss::NotSent => format!("{broker} did not send it to {via}"),
     }
 }
 
@@ -276,6 +276,6 @@ fn repeat_text(repeat: Repeat, broker: &str, via: &str) -> String {
         }
         Repeat::TwoWays => format!("a second way leads through {broker}"),
         Repeat::OverlappingFilters => format!("two subscriptions of {via} match the topic"),
-        Repeat::SentAgain => format!("sent again by {broker}, which gives no reason"),
+        Repeat::SentAgain => format!("{broker} sent it to {via} again"),
     }
 }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use serde_json::Value;
 use twinboard_configuration::conf::rumqttd;
 use twinboard_messaging::mqtt::packet::{Publish, RetainHandling, SubscribeOptions};
-use twinboard_messaging::mqtt::{Filter, QoS, Topic};
+use twinboard_messaging::mqtt::{Filter, Topic};
 use twinboard_messaging::program::state::group_digits;
 use twinboard_messaging::text::counted;
 
@@ -300,11 +300,7 @@ impl Retaining {
                 )
             });
         }
-        // A full queue lets the first messages pass, and has no effect on QoS 0.
-        let may_be_queue = self.awaited.len() < self.expected
-            && client.matching(first).any(|(_, qos)| qos > QoS::AtMostOnce);
-        let cause = if may_be_queue { Cause::RetainedMissing } else { Cause::RetainedGone };
-        client.report(causes, cause, missing);
+        client.report(causes, Cause::RetainedMissing, missing);
     }
 }
 

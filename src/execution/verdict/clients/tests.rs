@@ -74,9 +74,11 @@ impl TestTrace {
         let found = self.ledger.diagnoses();
         let causes: Vec<_> = found.iter().map(|diagnosis| diagnosis.cause).collect();
         assert_eq!(causes, Vec::from_iter(mistake.map(|(cause, _)| cause)), "{found:?}");
-        if let Some((_, words)) = mistake {
+        if let Some((cause, words)) = mistake {
             let text = found[0].to_string();
-            assert!(text.contains(words) && text.contains(". Fix: "), "{text}");
+            // No packet shows why a retained message is missing, so no fix may be guessed.
+            let has_fix = cause != Cause::RetainedMissing;
+            assert!(text.contains(words) && text.contains(". Fix: ") == has_fix, "{text}");
         }
     }
 }
@@ -429,7 +431,7 @@ fn a_message_at_the_end_of_a_broken_connection_need_not_be_retained() {
             if !subscribes_first {
                 trace.clean_subscriber("sub", "s");
             }
-            trace.assert_mistake(is_expected.then_some((Cause::RetainedGone, "such as s")));
+            trace.assert_mistake(is_expected.then_some((Cause::RetainedMissing, "such as s")));
         }
     }
 }
@@ -437,7 +439,7 @@ fn a_message_at_the_end_of_a_broken_connection_need_not_be_retained() {
 #[test]
 fn retained_messages_that_never_come_are_counted() {
     for (delivered, cause) in
-        [(0, Some(Cause::RetainedGone)), (2, Some(Cause::RetainedMissing)), (5, None)]
+        [(0, Some(Cause::RetainedMissing)), (2, Some(Cause::RetainedMissing)), (5, None)]
     {
         let mut trace = TestTrace::outside();
         let publisher = trace.persistent_client("pub");

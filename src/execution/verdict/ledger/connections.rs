@@ -285,16 +285,26 @@ impl Ledger {
         }
     }
 
+    /// Notes why a CONNACK refuses a client, or that this is over. All clients without an id count as
+    /// one here, and their broker's own report cannot name them.
+    fn note_refusal(&mut self, key: &SessionKey, number: u64, reason: Reason) {
+        let connection = self.tracker().connection(number);
+        let has_no_id = connection.is_some_and(|it| it.connect.client_id.as_str().is_empty());
+        let client = if has_no_id { &SessionKey::of_whole_broker(&key.broker) } else { key };
+        if !reason.is_error() {
+            self.causes.connected(client);
+        } else if has_no_id || !self.brokers.reports(&key.broker) {
+            self.causes.refused(client, &reason);
+        }
+    }
+
     /// Records the first CONNACK of a connection. If that accepts the client, its session is
     /// resumed or begins anew.
     fn connack(&mut self, key: &SessionKey, number: u64, answer: &ConnAck, entry: &Arc<Entry>) {
+        self.note_refusal(key, number, answer.reason);
         if answer.reason.is_error() {
-            if !self.brokers.reports(&key.broker) {
-                self.causes.refused(key, &answer.reason);
-            }
             return;
         }
-        self.causes.connected(key);
         self.unread.awaiting_connack.remove(key);
         let Some(connection) = self.tracker().connection(number) else { return };
         let connect = Arc::clone(&connection.connect);

@@ -1,6 +1,7 @@
 //! Records SUBSCRIBE, UNSUBSCRIBE and their answers. Messages are owed from the SUBACK to the
 //! UNSUBSCRIBE. While a request waits for its answer, a broker may deliver them, but need not.
 
+use twinboard_configuration::conf::rumqttd::check_subscription;
 use twinboard_messaging::mqtt::packet::{
     Connect, FilterAck, ProtocolLevel, Subscribe, SubscribeOptions, Unsubscribe,
 };
@@ -106,7 +107,13 @@ impl Ledger {
         let is_diverged = self.is_diverged(&key.broker);
         for ((filter, options), reason) in filters.into_iter().zip(&answers.reasons) {
             if reason.is_error() {
-                self.causes.subscription_refused(key, &filter, *reason);
+                let is_clean = !self.session(key).persistent;
+                match check_subscription(filter.as_str(), options.qos > QoS::AtMostOnce, is_clean) {
+                    Err(limit) if self.system.is_rumqttd(&key.broker) => {
+                        self.causes.subscription_refused(key, &filter, &limit);
+                    }
+                    _ => self.causes.subscription_refused(key, &filter, reason),
+                }
             }
             let session = self.session(key);
             let subscriptions = &mut session.subscriptions;

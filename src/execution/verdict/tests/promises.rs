@@ -718,3 +718,71 @@ fn a_broker_retains_the_last_acknowledged_message() {
     let lost = vec![BreachKind::Lost];
     assert_eq!((found(Some("a"), false), found(None, false)), (lost.clone(), lost));
 }
+
+#[test]
+fn each_group_gets_its_own_copy_whichever_member_has_it_first() {
+    // The groups of each member, the members in the order of their packets, and the duplicates.
+    let rows: [(&str, &[usize], usize); 6] = [
+        ("ab a", &[0, 1], 0),
+        ("ab a", &[1, 0], 0),
+        ("ab a b", &[0, 1], 0),
+        ("ab a b", &[0, 2], 0),
+        ("ab bc a c", &[0, 1, 2], 0),
+        ("ab a a", &[1, 2], 1),
+    ];
+    for (members, receivers, duplicates) in rows {
+        let mut trace = TestTrace::new();
+        let mut connections = Vec::new();
+        for (number, groups) in members.split(' ').enumerate() {
+            let member = trace.clean_client(&format!("member{number}"));
+            for group in groups.chars() {
+                trace.subscribe(member, &format!("$share/{group}/t"));
+            }
+            connections.push(member);
+        }
+        let publisher = trace.clean_client("pub");
+        trace.publish(publisher, 1, "job");
+        for receiver in receivers {
+            trace.deliver(connections[*receiver], 1, "job");
+        }
+        let counted = trace.ledger.account().count(account::Outcome::Duplicated);
+        let found = (trace.breach_kinds().len(), counted);
+        assert_eq!(found, (duplicates, duplicates as u64), "{members:?} {receivers:?}");
+    }
+}
+
+#[test]
+fn a_duplicate_gets_a_cause_only_from_the_packets_of_its_subscriber() {
+    use account::Reason::Repeat;
+    use account::Repeat::{ForgottenHandshake, SentAgain};
+    for (has_reconnected, expected) in [(false, SentAgain), (true, ForgottenHandshake)] {
+        let (mut trace, mut subscriber, publisher) = TestTrace::new().with_clients();
+        trace.publish(publisher, 1, "a");
+        trace.deliver(subscriber, 1, "a");
+        if has_reconnected {
+            trace.cut(subscriber);
+            subscriber = trace.resumed_client("sub");
+        }
+        trace.deliver(subscriber, 2, "a");
+        assert!(trace.ledger.account().has_reason(Repeat(expected)), "{expected:?}");
+    }
+}
+
+#[test]
+fn a_client_without_an_id_may_repeat_what_a_frozen_broker_has_not_answered() {
+    use twinboard_configuration::system::{Action, NodeName};
+    for (is_frozen, messages) in [(true, 1), (false, 2)] {
+        let mut trace = TestTrace::new();
+        trace.persistent_subscriber("sub", "t");
+        for address in ["first", "second"] {
+            let dialer = Some(Endpoint::Outside(address.to_owned()));
+            let client = trace.open("front", dialer, board("one"), trace.connect_packet("", true));
+            trace.accept(client, false);
+            trace.client_sends(client, &qos2_publish(1, "a"));
+            if is_frozen {
+                trace.add_event(Event::Node { node: NodeName::new("one"), action: Action::Freeze });
+            }
+        }
+        assert_eq!(trace.ledger.account().published, messages);
+    }
+}

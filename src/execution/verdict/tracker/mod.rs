@@ -30,8 +30,8 @@ use twinboard_configuration::system::name::CableName;
 use twinboard_messaging::broker;
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
-use twinboard_messaging::mqtt::Packet;
 use twinboard_messaging::mqtt::packet::{ConnAck, Connect};
+use twinboard_messaging::mqtt::{self, Packet};
 
 use self::handshakes::Handshakes;
 use crate::trace::{Endpoint, Entry, Event, PacketEvent, PacketOutcome};
@@ -121,6 +121,17 @@ impl Tracker {
                     (bridge.cable.clone(), Arc::new(key))
                 });
                 self.bridges = sessions.collect();
+                // An edit may have removed the last rule for which a bridge subscribes.
+                for bridge in bridges
+                    .iter()
+                    .filter(|it| it.rules.subscribing(mqtt::Direction::In).next().is_none())
+                {
+                    let broker = self.same_brokers.broker(&bridge.remote);
+                    let key = SessionKey { broker, client: bridge.remote_session.clone() };
+                    if let Some(has_subscribed) = self.known_clients.get_mut(&key) {
+                        *has_subscribed = false;
+                    }
+                }
             }
             Event::Fresh => {
                 let Self { same_brokers, bridges, .. } = std::mem::take(self);

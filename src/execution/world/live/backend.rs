@@ -30,6 +30,7 @@ use crate::engine::{RunningBroker, nats};
 use crate::trace::fact::Fact;
 use crate::trace::{Endpoint, Event};
 use crate::verdict::{LOST_AFTER, RetainedTopics, is_quiet};
+use crate::world::Memory;
 use crate::world::backend::WorldBackend;
 use crate::world::record::WorldRecord;
 use crate::world::request::LiveRequest;
@@ -275,6 +276,9 @@ impl WorldBackend for World {
     fn send_input(&mut self, index: NodeIndex, input: Input) -> Result<(), String> {
         let now = self.clock.now();
         let program = self.system.node(index).name.clone();
+        if self.record.memory == Memory::History {
+            self.last_states.expect_click(&program, now);
+        }
         if let LiveNode::Command(command) = self.node_mut(index) {
             for event in command.click(now, &input)? {
                 self.add(now, Event::Program { program: program.clone(), event });

@@ -181,7 +181,7 @@ pub fn start(system: System, options: Options) -> std::io::Result<RunningWorld> 
         runtime.block_on(async {
             world.warn();
             world.record.last_error = start_everything(&mut world).await.err();
-            world.run(receiver).await;
+            Box::pin(world.run(receiver)).await;
         });
     })
 }

@@ -121,6 +121,28 @@ fn a_second_start_names_the_states_that_it_has_lost() {
 }
 
 #[test]
+fn a_click_that_only_the_broker_had_saved_at_a_kill_is_no_loss() {
+    let folder = Folder::builtin("dual-board").expect("a built-in scenario");
+    let data = tempfile::tempdir().expect("a folder");
+    let path = Data::named(data.path(), "dual-board").last_states();
+    // The brokers have sensor 2 as OK, and the file still has the state before that.
+    let old = r#"{"native": {"card1_monitor": {"2": {"value": "KO", "unsent": false}}}}"#;
+    let losses = || {
+        let world = start(&folder, PortChoice::Free, data.path());
+        let snapshot = wait_until(&world, |snapshot| all_show_sensor_2(snapshot, true));
+        world.end();
+        lost_states(&snapshot).len()
+    };
+    assert_eq!(losses(), 0);
+    std::fs::write(&path, old).expect("a file");
+    assert_eq!(losses(), 1, "without a click, another state is a loss");
+    std::fs::write(&path, old).expect("a file");
+    let mut file = LastStatesFile::open(&Data::named(data.path(), "dual-board"), Duration::ZERO);
+    file.expect_click(&NodeName::new("card1_monitor"), Duration::ZERO);
+    assert_eq!(losses(), 0);
+}
+
+#[test]
 fn a_port_that_the_user_chose_is_not_replaced() {
     let data = tempfile::tempdir().expect("a folder");
     let (_taken, port) = occupy();

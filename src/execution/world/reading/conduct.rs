@@ -250,6 +250,7 @@ impl Snapshot {
         };
         // At most one remark is about its connection: the most specific one that applies.
         let is_unheard = conduct.started.is_some() && !conduct.has_connected;
+        let attempts = self.lab.attempts(program.name.as_str());
         let connection = if let Some(protocol) = conduct.other_protocol
             && is_unheard
         {
@@ -263,7 +264,7 @@ impl Snapshot {
                  MQTT_PORT, or write its client id in `client_id`"
                     .to_owned(),
             )
-        } else if is_unheard && conduct.crash.is_none() {
+        } else if is_unheard && conduct.crash.is_none() && attempts.count == 0 {
             Some(
                 "has not connected. It must use the environment variables MQTT_HOST and \
                  MQTT_PORT, or the port of its board"
@@ -276,7 +277,7 @@ impl Snapshot {
             standing.map(|standing| standing.to_string())
         };
         let mut remarks = Vec::from_iter(connection);
-        if let Some(remark) = self.lab.attempts(program.name.as_str()).missing_pause_remark() {
+        if let Some(remark) = attempts.missing_pause_remark() {
             remarks.push(format!("{remark}. Fix: {}", Attempts::FIX));
         }
         if conduct.has_unread_click {

@@ -78,13 +78,16 @@ pub(crate) type LastStates = BTreeMap<String, StatesOfEngine>;
 /// By the names of the program and of its sensor.
 pub(crate) type StatesOfEngine = BTreeMap<String, BTreeMap<String, LastState>>;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastState {
     /// As [`SensorState::words`].
     pub value: String,
     pub unsent: bool,
     #[serde(default)]
     pub disk_was_full: bool,
+    /// Whether a click was under way, so that a broker may have a newer state.
+    #[serde(default)]
+    pub may_be_outdated: bool,
 }
 
 /// The engine in whose data a program's states are. Behind a balancer, that of the first broker
@@ -202,6 +205,10 @@ impl Sensor<'_> {
                     .why_not_retained(restored_at)
                     .or_else(|| earlier_reason(last))
                     .or_else(|| self.replacement(None, restored_at));
+                let is_restored = matches!(self.state.origin, Some((Origin::Restored, _)));
+                if last.may_be_outdated && is_restored && reason.is_none() {
+                    return None;
+                }
                 (last.value.clone(), None, reason)
             }
         };

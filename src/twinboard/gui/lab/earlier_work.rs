@@ -172,7 +172,7 @@ fn sentence(note: &StartNote) -> String {
                 .to_owned()
         }
         StartNote::FilesChanged => String::from(
-            "The states were restored from a start with other files at this path; \"Reset\" starts without them.",
+            "The stored data is from a start with other files at this path; \"Reset\" starts without it.",
         ),
         StartNote::NamesakeArchived(board) => format!(
             "The new board \"{board}\" starts empty. \"Stored data…\" has the data of the earlier board with that name."

@@ -202,7 +202,7 @@ impl Lab {
             names::part(&cx.system, owner.name.as_str())
         );
         let notice = Notice::new(Level::Warn, text)
-            .titled("The way is open, but a display has missed a state.");
+            .titled("A display shows another state than its sensor has.");
         Some(with_republish(notice, &owner.name))
     }
 

@@ -86,7 +86,7 @@ fn a_click_in_a_silent_cable_is_on_its_way_until_the_connection_ends() {
     let mut app = TestApp::new(&lab.click("card1_monitor", 1).click("card1_monitor", 2).snapshot());
     app.frames(30);
     assert!(
-        app.shows_part("are behind") && !app.shows_part("The way is open"),
+        app.shows_part("are behind") && !app.shows_part("another state than its sensor"),
         "{:?}",
         app.names()
     );

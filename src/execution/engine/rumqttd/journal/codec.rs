@@ -17,7 +17,9 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use rumqttd::protocol::v4::V4;
 use rumqttd::protocol::{self, Error, Packet as RouterPacket, Protocol, SubscribeReasonCode};
-use twinboard_configuration::conf::rumqttd::{MAX_PACKET_BYTES, check_connect, check_packet};
+use twinboard_configuration::conf::rumqttd::{
+    MAX_PACKET_BYTES, check_connect, check_packet, check_subscription,
+};
 use twinboard_messaging::mqtt::packet::{Connect, FilterAck, ProtocolLevel};
 use twinboard_messaging::mqtt::{Packet, QoS, codec};
 
@@ -152,8 +154,8 @@ impl Client {
         }
         // A packet for the router ends the batch, or a later message would get there first.
         while batch.is_empty() && !self.must_close {
-            match self.read_checked(stream) {
-                Ok(Some(packet)) => batch.extend(self.follow_client(journal, &packet)),
+            match Self::read_checked(stream) {
+                Ok(Some(packet)) => batch.extend(self.follow_client(journal, packet)),
                 Ok(None) => break,
                 Err(reason) => {
                     refuse(&format!("`{}`", self.key.client), &reason);
@@ -171,25 +173,37 @@ impl Client {
         Ok(batch)
     }
 
-    fn read_checked(&self, stream: &mut BytesMut) -> Result<Option<Packet>, String> {
+    fn read_checked(stream: &mut BytesMut) -> Result<Option<Packet>, String> {
         let Some(packet) = read_packet(stream)? else { return Ok(None) };
         // [MQTT-3.1.0-2]
         if let Packet::Connect(connect) = &packet {
             return Err(format!("it has sent a second CONNECT, as `{}`", connect.client_id));
         }
-        check_packet(&packet, self.is_clean_session).map_err(|refusal| refusal.to_string())?;
+        check_packet(&packet).map_err(|refusal| refusal.to_string())?;
         Ok(Some(packet))
     }
 
     /// Returns what the router must get of a client's packet.
-    fn follow_client(&mut self, journal: &Journal, packet: &Packet) -> Vec<RouterPacket> {
-        let answer = journal.state.lock().receive(&self.key, packet);
+    fn follow_client(&mut self, journal: &Journal, mut packet: Packet) -> Vec<RouterPacket> {
+        if let Packet::Subscribe(request) = &mut packet {
+            let mut grants = Vec::new();
+            request.filters.retain(|(filter, options)| {
+                let is_acknowledged = options.qos > QoS::AtMostOnce;
+                let is_taken =
+                    check_subscription(filter.as_str(), is_acknowledged, self.is_clean_session)
+                        .is_ok();
+                grants.push(if is_taken {
+                    grant(options.qos)
+                } else {
+                    SubscribeReasonCode::Failure
+                });
+                is_taken
+            });
+            self.grants.push_back(grants);
+        }
+        let answer = journal.state.lock().receive(&self.key, &packet);
         if let Some(answer) = answer {
             codec::write(&answer, ProtocolLevel::V311, &mut self.outbox);
-        }
-        if let Packet::Subscribe(request) = packet {
-            let grants = request.filters.iter().map(|(_, options)| grant(options.qos));
-            self.grants.push_back(grants.collect());
         }
         self.fill_outbox(journal);
         match packet {

@@ -116,7 +116,9 @@ impl Player {
             (Some(protocol), _) => {
                 format!("It speaks {protocol}, but the test has only plain MQTT over TCP")
             }
-            _ if self.log.refusals > 0 => "The broker refused its CONNECT".to_owned(),
+            _ if let Some(reason) = self.log.last_refusal => {
+                format!("The broker refused its CONNECT: {reason}")
+            }
             _ if self.log.has_unknown_link && !self.plan.is_in_lab => {
                 "It sent another packet before CONNECT. \
                  Publish and subscribe only when it is connected"

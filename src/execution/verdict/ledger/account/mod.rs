@@ -258,9 +258,6 @@ impl Ledger {
             return false;
         };
         let first = *first;
-        // A client without an id gets a new one with each connection.
-        let may_have_returned = connection.connect.client_id.as_str().is_empty()
-            && self.find_session(publisher).is_none_or(|it| !it.persistent && !it.is_online());
         let Some(record) = self.journeys.log().records.get(first) else { return false };
         let mut messages = record.messages.iter().filter_map(|key| self.messages.get(*key));
         if messages.any(|message| {
@@ -269,11 +266,17 @@ impl Ledger {
             return false;
         }
 
-        self.entries.get(first).and_then(|entry| entry.publish()).is_some_and(|(event, tried)| {
-            (event.sender() == publish.sender() || may_have_returned)
-                && event.connection.number != publish.connection.number
-                && tried.packet_id.is_some()
-        })
+        let Some((event, tried)) = self.entries.get(first).and_then(|entry| entry.publish()) else {
+            return false;
+        };
+        // A frozen broker does not notice that its client has left.
+        let has_left = self.protocol.is_frozen(event.receiver().name())
+            || self.find_session(publisher).is_none_or(|it| !it.persistent && !it.is_online());
+        // A client without an id gets a new one with each connection.
+        let may_have_returned = connection.connect.client_id.as_str().is_empty() && has_left;
+        (event.sender() == publish.sender() || may_have_returned)
+            && event.connection.number != publish.connection.number
+            && tried.packet_id.is_some()
     }
 
     /// Settles what can be known only as long as the ledger has this message.

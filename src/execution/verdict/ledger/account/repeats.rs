@@ -1,9 +1,14 @@
 //! Finds the hop on which a message was repeated, when a subscriber gets it again.
+//!
+//! Each cause is read from packets or subscriptions of that hop. If none shows one, the account says
+//! only who has sent the message again.
+
+use std::sync::Arc;
 
 use twinboard_messaging::mqtt::QoS;
 
 use super::items::Published;
-use crate::trace::PacketEvent;
+use crate::trace::{Entry, PacketEvent};
 use crate::verdict::account::{HopCause, Reason, Repeat, Via};
 use crate::verdict::ledger::message::arrived_publishes;
 use crate::verdict::ledger::{Delivery, Ledger, Message};
@@ -11,15 +16,34 @@ use crate::verdict::ledger::{Delivery, Ledger, Message};
 /// This many hops of a message are searched. One in a loop has no first.
 const MAX_HOPS: usize = 100;
 
-/// Why a PUBLISH that repeats an earlier one on its hop was passed on again.
-fn reason_of_resend(event: &PacketEvent) -> Repeat {
-    if event.repeated {
-        Repeat::ByCable
-    } else if event.publish().is_some_and(|publish| publish.qos == QoS::AtLeastOnce) {
-        Repeat::Qos1Resend
-    } else {
-        Repeat::ForgottenHandshake
+/// What the PUBLISH `again` shows of why it repeats `first` on its hop.
+fn reason_of_resend(first: Option<&PacketEvent>, again: &PacketEvent) -> Option<Repeat> {
+    if again.repeated {
+        return Some(Repeat::ByCable);
     }
+    let publish = again.publish()?;
+    let has_reconnected = first.is_some_and(|first| {
+        first.connection.number != again.connection.number
+            && first.connection.client == again.connection.client
+    });
+    if !publish.dup && !has_reconnected {
+        return None;
+    }
+    match publish.qos {
+        QoS::AtMostOnce => None,
+        QoS::AtLeastOnce => Some(Repeat::Qos1Resend),
+        QoS::ExactlyOnce => Some(Repeat::ForgottenHandshake),
+    }
+}
+
+fn first_arrival(packets: &[Arc<Entry>]) -> Option<&PacketEvent> {
+    arrived_publishes(packets).next()?.packet_event()
+}
+
+/// Why a message has come to its broker in more than one PUBLISH, if it has.
+fn reason_of_second_arrival(message: &Message) -> Option<Repeat> {
+    let again = arrived_publishes(&message.incoming_packets).skip(1).last()?.packet_event()?;
+    reason_of_resend(first_arrival(&message.incoming_packets), again)
 }
 
 impl Ledger {
@@ -95,15 +119,14 @@ impl Ledger {
         let Some((message, delivery)) = delivery else {
             return on_last_hop(if is_republished {
                 Repeat::PublishedAgain
-            } else if event.repeated || event.publish().is_some_and(|publish| publish.dup) {
-                reason_of_resend(event)
             } else {
-                Repeat::SentAgain
+                reason_of_resend(None, event).unwrap_or(Repeat::SentAgain)
             });
         };
-        let mut earlier = arrived_publishes(&delivery.packets).filter_map(|it| it.packet_event());
-        if event.repeated || earlier.any(|old| old.connection.number != event.connection.number) {
-            return on_last_hop(reason_of_resend(event));
+        if (event.repeated || arrived_publishes(&delivery.packets).count() > 1)
+            && let Some(repeat) = reason_of_resend(first_arrival(&delivery.packets), event)
+        {
+            return on_last_hop(repeat);
         }
         let records = &self.journeys.log().records;
         let records =
@@ -115,47 +138,64 @@ impl Ledger {
             return cause;
         }
 
-        let session = self.find_session(&delivery.to);
-        on_last_hop(if session.is_some_and(|session| session.count_matching(&delivery.topic) > 1) {
+        let has_come_from_another_broker = all.iter().any(|other| {
+            other.broker != message.broker
+                && other.delivery_to(&delivery.to.client).is_some_and(|it| it.progress.arrived())
+        });
+        on_last_hop(if self.has_overlapping_filters(delivery) {
             Repeat::OverlappingFilters
         } else if is_republished {
             Repeat::PublishedAgain
-        } else if delivery.arrivals > 1 {
-            Repeat::SentAgain
-        } else {
+        } else if has_come_from_another_broker {
             Repeat::TwoWays
+        } else {
+            Repeat::SentAgain
         })
+    }
+
+    fn has_overlapping_filters(&self, delivery: &Delivery) -> bool {
+        let session = self.find_session(&delivery.to);
+        session.is_some_and(|session| session.count_matching(&delivery.topic) > 1)
     }
 
     /// The cause, if the broker of `message` has got it more than once. `all` are its copies at all
     /// brokers.
     fn repeat_before(&self, message: &Message, all: &[&Message]) -> Option<HopCause> {
         let here = || all.iter().filter(|other| other.broker == message.broker);
-        if let Some(resent) = here().find(|other| other.passed_on > 1) {
-            let repeat = reason_of_resend(resent.last_publish()?);
-            return Some(self.cause_before(resent, Reason::Repeat(repeat)));
+        for resent in here().filter(|other| other.passed_on > 1) {
+            if let Some(repeat) = reason_of_second_arrival(resent) {
+                return Some(self.cause_before(resent, Reason::Repeat(repeat)));
+            }
         }
-        let packet = message.last_publish()?;
-        let Some(earlier) = here().find(|other| other.key < message.key && other.passed_on > 0)
-        else {
+        let earlier = here().find(|other| other.key < message.key && other.passed_on > 0);
+        let repeat = match earlier {
+            Some(earlier) => self.reason_of_second_message(earlier, message)?,
             // A broker numbers a QoS 2 message again if it has lost the first handshake.
-            let was_resent = arrived_publishes(&message.incoming_packets).count() > 1;
-            let repeat = Reason::Repeat(Repeat::ForgottenHandshake);
-            return if was_resent { Some(self.cause_before(message, repeat)) } else { None };
-        };
-        let is_same_connection =
-            earlier.last_publish()?.connection.number == packet.connection.number;
-        let repeat = if packet.repeated {
-            Repeat::ByCable
-        } else if self.behind_bridge(&message.publisher_key()).is_none() {
-            Repeat::PublishedAgain
-        } else if earlier.publisher.client != message.publisher.client {
-            Repeat::TwoWays
-        } else if is_same_connection {
-            Repeat::OverlappingFilters
-        } else {
-            reason_of_resend(packet)
+            None => reason_of_second_arrival(message)
+                .filter(|repeat| *repeat == Repeat::ForgottenHandshake)?,
         };
         Some(self.cause_before(message, Reason::Repeat(repeat)))
+    }
+
+    /// Why a broker has got one message as two.
+    fn reason_of_second_message(&self, earlier: &Message, later: &Message) -> Option<Repeat> {
+        let packet = later.last_publish()?;
+        if packet.repeated {
+            return Some(Repeat::ByCable);
+        }
+        if self.behind_bridge(&later.publisher_key()).is_none() {
+            return Some(Repeat::PublishedAgain);
+        }
+        if earlier.publisher.client != later.publisher.client {
+            return Some(Repeat::TwoWays);
+        }
+        let parent = later.parent.and_then(|key| self.messages.get(key));
+        let mut deliveries = parent.into_iter().flat_map(|parent| &parent.deliveries);
+        let has_two_rules = deliveries.any(|delivery| {
+            delivery.child.is_some_and(|child| [earlier.key, later.key].contains(&child))
+                && self.has_overlapping_filters(delivery)
+        });
+        let other = if has_two_rules { Repeat::OverlappingFilters } else { Repeat::SentAgain };
+        Some(reason_of_resend(earlier.last_publish(), packet).unwrap_or(other))
     }
 }

@@ -14,8 +14,11 @@ use super::matching::{ByContent, ByReport, KnownDelivery, PublishMatch, RetainFl
 use super::wrong_delivery::ReportedPublish;
 use crate::verdict::journey::HopState;
 use crate::verdict::ledger::journey_log::Recorder;
+use crate::verdict::ledger::message::arrived_publishes;
 use crate::verdict::ledger::session::{Content, DeliveryKey};
-use crate::verdict::ledger::{DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey};
+use crate::verdict::ledger::{
+    BrokerState, DeliveryProgress, Ledger, Message, MessageKey, Session, SessionKey,
+};
 use crate::verdict::quirks::Quirk;
 
 /// A search among equal messages looks at no more than this many deliveries or messages.
@@ -37,6 +40,18 @@ fn came_before_suback(session: &Session, message: &Message) -> bool {
         session.subscriptions.iter().filter(|(filter, _)| filter.matches(&message.topic));
     let first_suback = matching.filter_map(|(_, subscription)| subscription.since).min();
     !message.is_restored() && first_suback.is_some_and(|suback| message.routed_at() < suback)
+}
+
+/// The groups of a session's shared subscriptions. Each has a session of its own, named after its
+/// filter. Those with the fewest members come first, because they most likely choose this one.
+fn groups_of<'a>(broker: &'a BrokerState, session: &Session) -> Vec<&'a Session> {
+    let mut filters: Vec<_> =
+        session.subscriptions.keys().filter(|filter| filter.group().is_some()).collect();
+    filters.sort_by_cached_key(|filter| {
+        broker.sessions.values().filter(|member| member.subscriptions.contains_key(filter)).count()
+    });
+    let names = filters.into_iter().map(|filter| ClientId::new(filter.as_str()));
+    names.filter_map(|name| broker.sessions.get(&name)).collect()
 }
 
 impl Ledger {
@@ -181,19 +196,27 @@ impl Ledger {
         let broker = self.brokers.get(&to.broker)?;
         let session = broker.sessions.get(&to.client)?;
         let content = (topic.clone(), publish.payload.clone());
-        // The group of a shared subscription has a session of its own, named after its filter.
-        let groups = session.subscriptions.keys().filter(|filter| filter.group().is_some());
-        let groups =
-            groups.filter_map(|filter| broker.sessions.get(&ClientId::new(filter.as_str())));
-        let mut owners = std::iter::once(session).chain(groups);
-        let pending = owners
-            .clone()
-            .find_map(|session| self.find_pending(session, &content, sent.publish.retain));
+        let mut owners = std::iter::once(session).chain(groups_of(broker, session));
+        let find_pending = |owner| self.find_pending(owner, &content, sent.publish.retain);
+        let pending = owners.clone().find_map(find_pending).or_else(|| {
+            self.exchangeable_groups(broker, session, &content).into_iter().find_map(find_pending)
+        });
         let retain = retain_flag(session, sent);
         let mut evidence =
             ByContent { retain, pending, sent_before: None, is_retained_for_bridge: false };
         // The rest takes longer to find, and matters only if nothing is pending.
         if pending.is_some() {
+            return Some(evidence);
+        }
+        if session.copies.get(&content).is_some_and(|copies| copies.last.is_some())
+            && let Some(key) = self.find_resent_by_publisher(to, sent)
+        {
+            evidence.sent_before = Some(SentBefore {
+                key,
+                has_fitting_qos: true,
+                equals_will: false,
+                may_be_copy: false,
+            });
             return Some(evidence);
         }
         evidence.is_retained_for_bridge = session.rules.is_some()
@@ -221,6 +244,59 @@ impl Ledger {
             });
         }
         Some(evidence)
+    }
+
+    /// A member of several groups gets an equal packet for each, so an earlier packet may have been
+    /// taken for the wrong group. These are the groups that can make up for that: those of the
+    /// session, those of the members that have got this content for one of them, and so on.
+    fn exchangeable_groups<'a>(
+        &self,
+        broker: &'a BrokerState,
+        session: &'a Session,
+        content: &Content,
+    ) -> Vec<&'a Session> {
+        let last_receiver = |group: &Session| {
+            let (key, index) = group.copies.get(content)?.last?;
+            let packet = self.messages.get(key)?.deliveries[index].last_publish()?;
+            broker.sessions.get(packet.connection.client.as_ref()?)
+        };
+        let mut groups = groups_of(broker, session);
+        let mut next = 0;
+        while let Some(&group) = groups.get(next) {
+            for other in last_receiver(group).map_or_default(|member| groups_of(broker, member)) {
+                if !groups.iter().any(|known| std::ptr::eq(*known, other)) {
+                    groups.push(other);
+                }
+            }
+            next += 1;
+        }
+        groups
+    }
+
+    /// The delivery of an equal message that has come to the broker more often than to this session,
+    /// because its publisher has resent it with QoS 1.
+    fn find_resent_by_publisher(
+        &self,
+        to: &SessionKey,
+        sent: &PublishPacket<'_>,
+    ) -> Option<DeliveryKey> {
+        let connected = self.tracker().connection(sent.connection)?.connect_entry;
+        let recent = self.messages.iter().rev().take(MAX_SEARCHED_DELIVERIES);
+        let mut repeated = recent.filter(|message| {
+            let last_arrival = arrived_publishes(&message.incoming_packets).skip(1).last();
+            // After a new connection, a packet with the retain flag may be the retained copy.
+            message.payload == sent.publish.payload
+                && last_arrival.is_some_and(|last| !sent.publish.retain || connected < last.number)
+        });
+        repeated.find_map(|message| {
+            let index = message.deliveries.iter().position(|delivery| {
+                delivery.to == *to
+                    && delivery.topic == *sent.topic
+                    && delivery.qos == sent.publish.qos
+                    && (1..message.passed_on).contains(&delivery.arrivals)
+            })?;
+            Some((message.key, index))
+        })
     }
 
     /// Adds a delivery for a new message that a session from before the trace gets by a

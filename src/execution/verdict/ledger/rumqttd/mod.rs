@@ -19,8 +19,9 @@ use twinboard_configuration::conf::rumqttd::{
 };
 use twinboard_messaging::broker::event::DropReason;
 use twinboard_messaging::cable::Direction;
-use twinboard_messaging::mqtt::packet::Publish;
+use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
 use twinboard_messaging::mqtt::{Packet, PacketId, QoS, Reason, Topic};
+use twinboard_messaging::program::fence::INTERNAL_TOPICS;
 
 use self::backlog::{Backlogs, LogKey};
 use self::keep_alive::KeepAliveTimer;
@@ -58,6 +59,27 @@ impl RumqttdLog {
         self.displaced.remove(session);
     }
 
+    /// A retained topic that a request asks for with a filter which the session already has.
+    fn withheld_topic(
+        &self,
+        broker: &Endpoint,
+        session: &Session,
+        request: &Subscribe,
+    ) -> Option<&Topic> {
+        let filters = || request.filters.iter().map(|(filter, _)| filter);
+        // A program with a fence reads its retained messages on a second connection.
+        if filters().any(|filter| filter.as_str().starts_with(INTERNAL_TOPICS)) {
+            return None;
+        }
+        let mut known = filters().filter(|filter| {
+            filter.group().is_none() && session.subscriptions.contains_key(filter)
+        });
+        known.find_map(|filter| {
+            let mut retained = self.retained.iter().filter(|(holder, _)| holder == broker);
+            retained.find(|(_, topic)| filter.matches(topic)).map(|(_, topic)| topic)
+        })
+    }
+
     pub(super) fn state_lost(&mut self, broker: &Endpoint) {
         self.backlogs.retain(|session, _| session.broker != *broker);
         self.timers.retain(|session, _| session.broker != *broker);
@@ -80,12 +102,9 @@ impl Ledger {
         }
         let SessionKey { broker, client } = session;
         let connect = &*connection.connect;
-        if let Err(refusal) = check_packet(packet, connect.clean_start) {
-            let limit = match packet {
-                Packet::Connect(_) => RumqttdLimit::Connect,
-                Packet::Subscribe(_) => RumqttdLimit::Subscribe,
-                _ => RumqttdLimit::Publish,
-            };
+        let is_connect = matches!(packet, Packet::Connect(_));
+        if let Err(refusal) = check_packet(packet) {
+            let limit = if is_connect { RumqttdLimit::Connect } else { RumqttdLimit::Publish };
             self.refusals.explained(&event.connection);
             let what = || format!("`{broker}` closed the connection of `{client}`: {refusal}");
             return self.causes.add(Cause::Rumqttd(limit), session, what);
@@ -94,12 +113,25 @@ impl Ledger {
         if !has_journal && let Some(state) = self.brokers.get(broker) {
             requests::add_causes(packet, connection, state, &mut self.causes);
         }
+        // `clients` reports this for the user's clients, when they have waited in vain.
+        if let Packet::Subscribe(request) = packet
+            && matches!(event.connection.dialer, Endpoint::Program(_))
+            && !self.system.is_users_client(&event.connection)
+            && let Some(known) = self.brokers.find_session(session)
+            && let Some(topic) = self.rumqttd.withheld_topic(broker, known, request)
+        {
+            self.causes.add(Cause::Rumqttd(RumqttdLimit::Retained), session, || {
+                format!(
+                    "`{client}` has subscribed again, but rumqttd sends no retained message, such as \
+                     that on {topic}, for a filter that the session already has"
+                )
+            });
+        }
         // The remaining limits concern wills. rumqttd delivers none on a topic that begins with
         // `$`.
         if connect.will.as_ref().is_none_or(|will| will.message.topic.is_dollar()) {
             return;
         }
-        let is_connect = matches!(packet, Packet::Connect(_));
         let is_takeover = is_connect && self.find_session(session).is_some_and(Session::is_online);
         if is_takeover && connect.clean_start && !has_journal {
             self.causes.add(Cause::Rumqttd(RumqttdLimit::TakeoverWill), session, || {

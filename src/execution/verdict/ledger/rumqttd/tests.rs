@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use twinboard_configuration::system::name::HostName;
-use twinboard_messaging::mqtt::packet::{Publish, Subscribe};
-use twinboard_messaging::mqtt::{Filter, Message, Packet, QoS, Topic};
+use twinboard_messaging::mqtt::packet::{FilterAck, Publish, Subscribe};
+use twinboard_messaging::mqtt::{self, Filter, Message, Packet, QoS, Topic};
 
 use crate::verdict::BreachKind;
 use crate::verdict::account::{Doubt, Outcome, Reason};
@@ -82,13 +82,14 @@ fn a_refused_filter_and_a_refused_topic_each_have_their_cause() {
     let topic = Topic::parse("été/x").expect("a topic");
     let publish = Publish::of(&Message { topic, ..message("1") }, Some(id(1)));
     let mut trace = rumqttd_trace();
-    for packet in [Packet::Subscribe(subscribe), Packet::Publish(publish)] {
-        let client = trace.clean_client("guest");
-        trace.client_sends(client, &packet);
-        trace.cut(client);
-    }
+    let client = trace.clean_client("guest");
+    trace.client_sends(client, &Packet::Subscribe(subscribe));
+    let failure = FilterAck::new(id(1), vec![mqtt::Reason::from_code(0x80).expect("a code")]);
+    trace.broker_sends(client, &Packet::SubAck(failure));
+    trace.client_sends(client, &Packet::Publish(publish));
+    trace.cut(client);
     let causes = trace.ledger.diagnoses();
-    for refused in ["$SYS/#", "été/x"] {
+    for refused in ["`$SYS/#`, which begins with $", "été/x"] {
         assert!(causes.iter().any(|cause| cause.what.contains(refused)), "{causes:?}");
     }
 }

@@ -380,6 +380,10 @@ impl Data {
         !subfolders(&self.state()).is_empty()
     }
 
+    pub fn has_state_of(&self, board: &HostName) -> bool {
+        self.board(board).exists()
+    }
+
     pub fn state(&self) -> PathBuf {
         self.folder.join("state")
     }

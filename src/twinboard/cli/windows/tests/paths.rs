@@ -15,7 +15,7 @@ use super::play;
 use super::user::User;
 use crate::cli::data::owner::Owner;
 
-const OTHER_FILES: &str = "restored from a start with other files";
+const OTHER_FILES: &str = "from a start with other files";
 
 #[test]
 fn a_folder_that_is_made_anew_keeps_its_data_and_only_other_files_get_a_note() {

@@ -94,6 +94,16 @@ fn what_an_old_subscription_brings_is_no_duplicate() {
     judge_steps(&dual_board_like_mosquitto(), 32, &[edit]);
 }
 
+#[test]
+fn a_bridge_whose_last_incoming_rule_is_gone_need_not_subscribe_again() {
+    let steps = [
+        "edit board1.conf 0 topic count both 2; 0.5",
+        "kill = { broker = 'board2' }; 0.25",
+        "erase_disk = 'board2'; 2.1",
+    ];
+    judge_steps(&Folder::builtin("counting").expect("it is built in"), 91021, &steps);
+}
+
 /// The connection ends while the copy for the new rule waits for its commit.
 #[test]
 fn a_retained_message_that_a_new_rule_has_queued_does_not_lack_a_rule() {
