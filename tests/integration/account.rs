@@ -14,7 +14,7 @@ use crate::common::world::{BRIDGE, World, broker, dual_board, dual_board_on};
 use crate::rumqttd::at_rest;
 use crate::rumqttd_limits::address;
 
-fn replace(folder: &TempDir, file: &str, old: &str, new: &str) {
+pub fn replace(folder: &TempDir, file: &str, old: &str, new: &str) {
     let path = folder.path().join(file);
     let text = std::fs::read_to_string(&path).expect("a file");
     assert!(text.contains(old), "{file} lacks {old}");
@@ -154,7 +154,8 @@ fn a_loss_at_a_cut_is_counted_once_and_called_rumqttds_fault() {
     // The verdict calls a message lost two seconds after the broker could have sent it.
     let steps = [AGREE, QUIET, &fault, CLICK, BRIDGE_IS_DOWN, BRIDGE_IS_UP, "wait = 4"];
     let said = on_rumqttd(&without_persistence(&steps), &[]);
-    let expected = ["broken  a broker lost", "missed 1 of", "rumqttd then forgets the message"];
+    let expected =
+        ["broken  a broker lost", "missed 1 message", "rumqttd then forgets the message"];
     assert_says(&said, &expected, &["disk", "more of the kind"]);
     assert_eq!(said.matches("\n  lost: ").count(), 1, "{said}");
 }
@@ -538,7 +539,7 @@ fn a_lost_session_of_mosquitto_held_only_what_was_queued_before_its_end() {
         steps.push("wait_until = { online = 'tally1' }\nwithin = 60".to_owned());
         let folder = with_script("counting", &steps.iter().map(String::as_str).collect::<Vec<_>>());
         replace(&folder, "board1.conf", "\npersistence true", "\npersistence false");
-        let run = ["run", "--ports", "auto", "--data", "data", "--engine", "mosquitto"];
+        let run = ["run", "--ports", "auto", "--data", "data", "--engine", "mosquitto", "--paths"];
         let (said, _) = answer_in(folder.path(), &run);
         assert_says(&said, &["session of `tally1`; 3 messages were queued for it"], &[]);
     }

@@ -59,6 +59,7 @@ mod secrets;
 mod sim;
 mod small_app;
 mod standby;
+mod statements;
 mod store_trouble;
 mod switches;
 mod text_protocol;

@@ -189,8 +189,8 @@ fn traces_open() {
     for (version, name, least_entries, verdict) in [
         ("ad8d67b", "dual-board", 500, "every promise"),
         ("a34163a", "greenhouse", 500, "every promise"),
-        // Five of its seven duplicates are described.
-        ("7088e65", "like-mosquitto", 500, "and 2 more of the kind `doubled`"),
+        // The first of its seven duplicates is described.
+        ("7088e65", "like-mosquitto", 500, "and 6 more of the kind `doubled`"),
         ("de881eef", "console", 100, "every promise"),
         // Only its facts show that both machines serve clients.
         ("57f74585", "split", 500, "split brain"),

@@ -1,15 +1,44 @@
 //! The [account](crate::verdict::account) in reports: as lines of text, and as JSON.
 
+use std::collections::BTreeMap;
+
 use serde::{Serialize, Serializer};
-use twinboard_messaging::text::{counted, visible};
+use twinboard_messaging::text::{counted, joined, visible};
 
-use crate::verdict::account::{Account, Outcome, SubscriberAccount, SubscriberName};
+use crate::verdict::account::{
+    Account, Exception, HopCause, Outcome, SubscriberAccount, SubscriberId, SubscriberName,
+};
+use crate::world::Snapshot;
+use crate::world::reading::miss_text;
 
-/// A text has at most this many lines for each outcome. JSON has all.
-const MAX_LINES: usize = 20;
+/// A text has at most this many statements for each outcome. JSON has all.
+const MAX_STATEMENTS: usize = 20;
 
-/// Each line has a short word for its outcome, and a sentence.
-pub(super) fn lines(account: &Account) -> Vec<(&'static str, String)> {
+/// What the last snapshot of a run knows about each miss besides the account: the statement, and the
+/// sentences that follow the cause.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MissTexts(BTreeMap<(SubscriberId, HopCause), (String, Vec<String>)>);
+
+impl MissTexts {
+    pub(super) fn of(snapshot: &Snapshot) -> Self {
+        let misses = snapshot.lab.account.exceptions(&[Outcome::Missed]);
+        let texts = misses.into_iter().take(MAX_STATEMENTS).map(|(subscriber, miss)| {
+            let statement = miss_text::statement(&snapshot.system, subscriber, miss);
+            let details =
+                miss_text::details(snapshot, subscriber, miss, |name| format!("`{name}`"));
+            ((subscriber.id, miss.cause.clone()), (statement, details))
+        });
+        Self(texts.collect())
+    }
+
+    fn get(&self, subscriber: &SubscriberAccount, exception: &Exception) -> (String, Vec<String>) {
+        let known = self.0.get(&(subscriber.id, exception.cause.clone())).cloned();
+        known.unwrap_or_else(|| (subscriber.statement(exception), Vec::new()))
+    }
+}
+
+/// A line for each cause. It has a short word for the outcome, and a text that names the subscribers.
+pub(super) fn lines(account: &Account, misses: &MissTexts) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     for outcome in Outcome::ALL {
         let word = match outcome {
@@ -19,13 +48,20 @@ pub(super) fn lines(account: &Account) -> Vec<(&'static str, String)> {
             Outcome::OnItsWay => "pending",
             Outcome::RetainedAgain => "resent",
         };
-        let all = account.exceptions(&[outcome]);
-        let (first, rest) = all.split_at(all.len().min(MAX_LINES));
-        for (subscriber, exception) in first {
-            lines.push((word, visible(subscriber.sentence(exception))));
+        let mut all = account.exceptions(&[outcome]);
+        let left_out = all.split_off(all.len().min(MAX_STATEMENTS));
+        while let Some(why) = all.first().map(|(_, exception)| exception.why()) {
+            let alike = all.extract_if(.., |(_, exception)| exception.why() == why);
+            let (statements, mut details): (Vec<_>, Vec<_>) =
+                alike.map(|(subscriber, exception)| misses.get(subscriber, exception)).unzip();
+            // A detail must hold for each subscriber of the line.
+            let mut common = details.pop().unwrap_or_default();
+            common.retain(|detail| details.iter().all(|others| others.contains(detail)));
+            common.insert(0, format!("{}: {why}", joined(statements, "and")));
+            lines.push((word, visible(common.join(". "))));
         }
-        if !rest.is_empty() {
-            let more = counted(rest.len(), "more line");
+        if !left_out.is_empty() {
+            let more = counted(left_out.len(), "more line");
             lines.push((word, format!("… and {more}, which the JSON report has")));
         }
     }

@@ -149,6 +149,7 @@ pub(crate) fn report(kept: bool) -> Report {
         verdict: VerdictReport::from(&Verdict::default()),
         detail: None,
         account: None,
+        misses: super::MissTexts::default(),
         disconnected: Vec::new(),
         secrets: twinboard_configuration::conf::secrets::Secrets::default(),
     }

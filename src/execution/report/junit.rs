@@ -138,8 +138,11 @@ fn system_out(report: &Report, account: &Account) -> String {
     let findings = report.findings.iter().map(|finding| {
         format!("{} {}: {}: {}", finding.severity, finding.id, finding.file, finding.message)
     });
-    let account =
-        super::account::lines(account).into_iter().map(|(word, text)| format!("{word}: {text}"));
+    let account = report
+        .verdict
+        .answer_lines(account, &report.misses)
+        .into_iter()
+        .map(|(word, text)| format!("{word}: {text}"));
     clean_lines(std::iter::once(counts).chain(account).chain(notes).chain(findings))
 }
 

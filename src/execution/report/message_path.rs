@@ -36,7 +36,7 @@ use twinboard_messaging::text::visible;
 
 use crate::report::entry_text::{clock, event_text};
 use crate::trace::wall_clock::WallClock;
-use crate::trace::{Entry, Event, payload_preview};
+use crate::trace::{Entry, Event, payload_summary};
 use crate::verdict::account::{Account, Outcome, Via};
 use crate::verdict::journey::{Hop, HopState, Journey, Journeys, Receiver, Visit, text::label};
 use crate::verdict::ledger::{Ledger, Message, MessageKey};
@@ -77,7 +77,7 @@ pub fn texts<'a>(
             *last += &misses;
         } else if !misses.is_empty() && wanted(&journey.topic) {
             let what = if journey.is_will() { "will" } else { "message" };
-            let payload = payload_preview(&journey.payload);
+            let payload = payload_summary(&journey.payload);
             let time = clock(ledger.wall_clock.time(journey.began), offset);
             text.push(
                 visible(format_args!("{what}: {} = {payload}, {time}", journey.topic))
@@ -157,7 +157,7 @@ impl Tree<'_> {
     fn root(&mut self, visit: usize, message: &Message, came: &str) {
         let Message { key, topic, payload, qos, broker, publisher, .. } = message;
         let number = key.0;
-        let payload = payload_preview(payload);
+        let payload = payload_summary(payload);
         let retained = if message.retain { ", retained" } else { "" };
         self.line(
             "",

@@ -43,6 +43,7 @@ use crate::verdict::Ruling;
 use crate::verdict::account::{Account, Outcome};
 use crate::world::Snapshot;
 
+pub use account::MissTexts;
 use detail::Detail;
 pub use verdict::VerdictReport;
 
@@ -68,6 +69,8 @@ pub struct Report {
     /// What each subscriber got; none if the run was a test of one program.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub account: Option<Arc<Account>>,
+    #[serde(skip)]
+    pub misses: MissTexts,
     /// A sentence for each part that has stayed disconnected without a fault.
     #[serde(skip)]
     pub disconnected: Vec<String>,
@@ -115,6 +118,7 @@ impl Report {
             verdict,
             detail: None,
             account: Some(Arc::clone(&snapshot.lab.account)),
+            misses: MissTexts::of(snapshot),
             disconnected: parts.chain(pair).collect(),
             secrets: snapshot.secrets(),
         }
@@ -149,7 +153,8 @@ impl Report {
         }
     }
 
-    /// The report for a terminal, with lines of this many characters if that is known.
+    /// The report for a terminal, with lines of this many characters if that is known. It begins with
+    /// what has gone wrong, and why.
     pub fn text_within(&self, terminal_width: Option<usize>) -> String {
         let account = self.account_or_empty();
         let rows = self.expectations.iter().map(|expectation| {
@@ -161,9 +166,10 @@ impl Report {
             let why = why.unwrap_or_default();
             vec![format!("  {verdict:6}"), brief(&expectation.what), why]
         });
-        let lines = table(&rows.collect::<Vec<_>>());
-        let mut text: String = self.failed_steps().chain(lines).map(|line| line + "\n").collect();
-        text.push_str(&self.verdict.text_within(&account, terminal_width));
+        let mut text: String = self.failed_steps().map(|line| line + "\n").collect();
+        text += &self.verdict.answer_text(&account, &self.misses);
+        text.extend(table(&rows.collect::<Vec<_>>()).into_iter().map(|line| line + "\n"));
+        text += &self.verdict.ruling_text(&account, terminal_width);
         let kept = self.expectations.iter().filter(|expectation| expectation.kept).count();
         let all = self.expectations.len();
         let steps = self.steps_in_short();

@@ -2,10 +2,11 @@
 //! expect breaches of some kinds.
 
 use serde::Serialize;
+use strum::IntoEnumIterator;
 use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_messaging::text::{counted, visible};
 
-use super::{ExpectationReport, Total, counts_text, ladder};
+use super::{ExpectationReport, MissTexts, Total, counts_text, ladder};
 use crate::verdict::account::{Account, Outcome};
 use crate::verdict::ladder::Ladder;
 use crate::verdict::{Counts, MAX_PER_KIND, Note, Ruling, Verdict};
@@ -33,6 +34,17 @@ pub struct BreachReport {
     pub what: String,
     /// The part of the trace that shows it.
     pub ladder: Ladder,
+}
+
+impl BreachReport {
+    fn text(&self) -> String {
+        format!("  {}{}: {}\n", self.kind.name(), as_expected(self.expected), visible(&self.what))
+    }
+
+    fn ladder_text(&self, width: Option<usize>) -> String {
+        let ladder = ladder::text_within(&self.ladder, width.map(|width| width.saturating_sub(2)));
+        ladder.lines().map(|line| format!("  {line}\n")).collect()
+    }
 }
 
 impl From<&Verdict> for VerdictReport {
@@ -76,14 +88,30 @@ impl VerdictReport {
         Some(ExpectationReport { what: expected.to_string(), kept, why })
     }
 
-    /// How many more breaches there were. Only the first of each kind are described.
-    pub fn more_breaches(&self) -> Option<String> {
-        use BreachKind::{Doubled, Forgot, Lost, Reordered};
-        let Counts { lost, doubled, reordered, forgot, .. } = self.counts;
-        let counted = [(lost, Lost), (doubled, Doubled), (reordered, Reordered), (forgot, Forgot)];
+    /// The breaches that a short report describes. Of a kind that has a count, that is only the first,
+    /// because one failure usually brings many.
+    fn described(&self) -> impl Iterator<Item = &BreachReport> {
+        let kinds = self.breaches.chunk_by(|one, next| one.kind == next.kind);
+        kinds.flat_map(|all| if self.count_of(all[0].kind).is_some() { &all[..1] } else { all })
+    }
+
+    /// How often a kind of breach has occurred; none if only its list shows that.
+    fn count_of(&self, kind: BreachKind) -> Option<u64> {
+        match kind {
+            BreachKind::Lost => Some(self.counts.lost),
+            BreachKind::Doubled => Some(self.counts.doubled),
+            BreachKind::Reordered => Some(self.counts.reordered),
+            BreachKind::Forgot => Some(self.counts.forgot),
+            _ => None,
+        }
+    }
+
+    /// How many breaches there were besides those that are `shown`.
+    pub(super) fn more_breaches(&self, shown: &[&BreachReport]) -> Option<String> {
         let mut clauses = Vec::new();
-        for (count, kind) in counted {
-            let more = count.saturating_sub(self.listed(&[kind]).count);
+        for kind in BreachKind::iter() {
+            let all = self.count_of(kind).max(Some(self.listed(&[kind]).count)).unwrap_or_default();
+            let more = all - shown.iter().filter(|breach| breach.kind == kind).count() as u64;
             if more > 0 {
                 clauses.push(format!("{more} more of the kind `{}`", kind.name()));
             }
@@ -91,10 +119,40 @@ impl VerdictReport {
         if clauses.is_empty() { None } else { Some(format!("… and {}", clauses.join(", "))) }
     }
 
-    /// For a terminal: what the subscribers have not got exactly once, a summary, each breach with
-    /// its ladder, and the notes. `width` is the number of characters in a line, if it is known.
+    /// For a terminal: the causes, what the subscribers have not got exactly once, a summary, the
+    /// breaches, and the notes. `width` is the number of characters in a line, if it is known.
     pub fn text_within(&self, account: &Account, width: Option<usize>) -> String {
-        let mut text = String::new();
+        self.answer_text(account, &MissTexts::default()) + &self.ruling_text(account, width)
+    }
+
+    /// The causes, and what the subscribers have not got exactly once.
+    pub(super) fn answer_lines(
+        &self,
+        account: &Account,
+        misses: &MissTexts,
+    ) -> Vec<(&'static str, String)> {
+        let causes = self.notes.iter().filter_map(|note| match note {
+            Note::Cause(why) => Some(("cause", visible(why))),
+            Note::OnHops(_) | Note::Other(_) => None,
+        });
+        causes.chain(super::account::lines(account, misses)).collect()
+    }
+
+    pub(super) fn answer_text(&self, account: &Account, misses: &MissTexts) -> String {
+        let lines = self.answer_lines(account, misses).into_iter();
+        lines.map(|(word, sentence)| format!("  {word:7} {sentence}\n")).collect()
+    }
+
+    /// Each breach with its ladder, for `--paths`.
+    pub fn ladders_text(&self) -> String {
+        self.breaches
+            .iter()
+            .map(|breach| breach.text() + &breach.ladder_text(None) + "\n")
+            .collect()
+    }
+
+    /// The summary, the breaches with one ladder for all, and the notes.
+    pub(super) fn ruling_text(&self, account: &Account, width: Option<usize>) -> String {
         let Counts { published, delivered, .. } = self.counts;
         let sum = self.traffic(account);
         let line = match self.ruling {
@@ -112,33 +170,22 @@ impl VerdictReport {
             }
             Ruling::Incomplete => format!("incomplete  not every packet was seen: {sum}"),
         };
-        for note in &self.notes {
-            if let Note::Cause(why) = note {
-                text += &format!("  cause   {}\n", visible(why));
+        let mut text = format!("  {line}\n");
+        let described: Vec<_> = self.described().collect();
+        let with_ladder = described.iter().position(|breach| !breach.ladder.rows.is_empty());
+        for (index, breach) in described.iter().enumerate() {
+            text += &format!("\n{}", breach.text());
+            if with_ladder == Some(index) {
+                text += &breach.ladder_text(width);
             }
         }
-        for (word, sentence) in super::account::lines(account) {
-            text += &format!("  {word:7} {sentence}\n");
-        }
-        text += &format!("  {line}\n");
-        for breach in &self.breaches {
-            let kind = breach.kind.name();
-            let expected = as_expected(breach.expected);
-            text += &format!("\n  {kind}{expected}: {}\n", visible(&breach.what));
-            let width = width.map(|width| width.saturating_sub(2));
-            for line in ladder::text_within(&breach.ladder, width).lines() {
-                text += &format!("  {line}\n");
-            }
-        }
-        if let Some(more) = self.more_breaches() {
+        if let Some(more) = self.more_breaches(&described) {
             text += &format!("\n  {more}\n");
         }
         if !self.breaches.is_empty() {
             text.push('\n');
         }
-        for note in
-            self.notes_beside(account).filter(|note| !matches!(note, Note::Cause(_))).map(visible)
-        {
+        for note in self.notes_beside(account).map(visible) {
             text += &format!("  note    {note}\n");
         }
         text
@@ -159,11 +206,15 @@ impl VerdictReport {
         format!("{sum} ({}, {how})", counted(account.published, "message"))
     }
 
-    /// The notes, without the counts of single hops if the account covers their messages.
+    /// The notes that are no causes, without the counts of single hops if the account covers their
+    /// messages.
     pub(super) fn notes_beside(&self, account: &Account) -> impl Iterator<Item = Note> {
         let is_covered = account.covers_all_hops();
-        let notes =
-            self.notes.iter().filter(move |note| !(is_covered && matches!(note, Note::OnHops(_))));
+        let notes = self.notes.iter().filter(move |note| match note {
+            Note::Cause(_) => false,
+            Note::OnHops(_) => !is_covered,
+            Note::Other(_) => true,
+        });
         notes.cloned().chain(
             account.uncounted_text().map(|text| Note::Other(format!("for subscribers, {text}"))),
         )
@@ -240,7 +291,6 @@ pub(super) fn as_expected(expected: bool) -> &'static str {
 mod tests {
     use super::*;
     use crate::verdict::Breach;
-    use strum::IntoEnumIterator;
 
     #[test]
     fn the_length_of_a_full_list_is_not_given_as_the_total() {
@@ -294,8 +344,11 @@ mod tests {
             report(&[BreachKind::Lost]).expecting(&lost).text_within(&Account::default(), None);
         assert!(text.contains("  broken  1 delivery lost, as expected: 0 published"), "{text}");
         assert!(text.contains("\n  lost, as expected: so it was\n"), "{text}");
-        assert_eq!(report(&[BreachKind::Lost]).more_breaches(), None);
-        assert_eq!(report(&[]).more_breaches().as_deref(), Some("… and 1 more of the kind `lost`"));
+        assert!(!text.contains("more of the kind"), "{text}");
+        assert_eq!(
+            report(&[]).more_breaches(&[]).as_deref(),
+            Some("… and 1 more of the kind `lost`")
+        );
     }
 
     #[test]

@@ -32,6 +32,7 @@ pub use event::Event;
 pub use note::Note;
 pub use packet::answers_text;
 pub use packet::{PacketEvent, payload_preview, remark};
+pub(crate) use packet::{payload_summary, states_text};
 pub use twinboard_messaging::cable::PacketOutcome;
 
 use std::collections::VecDeque;

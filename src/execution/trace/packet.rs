@@ -1,7 +1,7 @@
 //! A packet in the trace, with what its cable did to it. This file also has its format in trace
 //! files, and its one-line text for sequence diagrams and lists.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -263,7 +263,11 @@ impl PacketEvent {
                 }
             }
             Packet::Publish(publish) => {
-                self.write_publish(&mut words, publish, &payload_preview(&publish.payload));
+                let payload = match wording {
+                    Wording::Shown => payload_summary(&publish.payload),
+                    Wording::Stored => payload_preview(&publish.payload),
+                };
+                self.write_publish(&mut words, publish, &payload);
             }
             Packet::PubAck(ack)
             | Packet::PubRec(ack)
@@ -378,6 +382,33 @@ pub fn payload_preview(bytes: &[u8]) -> String {
         Ok(text) if !text.chars().any(char::is_control) => shortened(text, MAX_PAYLOAD_CHARS),
         _ => format!("({} bytes)", bytes.len()),
     }
+}
+
+/// The [states](states_text) of sensors in a payload, or else its [preview](payload_preview).
+pub(crate) fn payload_summary(payload: &[u8]) -> String {
+    states_text(payload).unwrap_or_else(|| payload_preview(payload))
+}
+
+/// Summarizes a JSON object of sensor states as "sensors 2, 3 KO". A preview of its first
+/// characters would hide the differences. None for any other payload.
+pub(crate) fn states_text(payload: &[u8]) -> Option<String> {
+    if !payload.starts_with(b"{\"sensor_") {
+        return None;
+    }
+    let states: BTreeMap<String, Option<bool>> = serde_json::from_slice(payload).ok()?;
+    let mut parts = Vec::new();
+    for (state, word) in [(Some(false), "KO"), (None, "unknown")] {
+        let keys: Vec<_> = states
+            .iter()
+            .filter(|(_, value)| **value == state)
+            .map(|(key, _)| key.trim_start_matches("sensor_"))
+            .collect();
+        let noun = if keys.len() == 1 { "sensor" } else { "sensors" };
+        if !keys.is_empty() {
+            parts.push(format!("{noun} {} {word}", keys.join(", ")));
+        }
+    }
+    Some(if parts.is_empty() { "all OK".to_owned() } else { parts.join("; ") })
 }
 
 fn add(words: &mut String, more: std::fmt::Arguments<'_>) {

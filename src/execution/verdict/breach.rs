@@ -11,7 +11,7 @@ use twinboard_messaging::mqtt::{Packet, QoS, Topic};
 use super::ledger::{
     Anomaly, Delivery, Ledger, Loop, Message, MessageKey, SessionKey, WrongDeliveryKind,
 };
-use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_preview};
+use crate::trace::{Endpoint, Entry, Event, PacketEvent, payload_summary};
 
 /// A *breach* is a broken promise, such as a lost or duplicated message. Texts for users call it a
 /// violation.
@@ -209,7 +209,7 @@ fn delivery_qos(message: &Message, to: &SessionKey) -> QoS {
 }
 
 fn describe(message: &Message) -> String {
-    format!("{} = {}", message.topic, payload_preview(&message.payload))
+    format!("{} = {}", message.topic, payload_summary(&message.payload))
 }
 
 /// The name of a session's client, or of the broker behind a bridge.

@@ -25,7 +25,7 @@ use super::breach::Breach;
 use super::ledger::DeliveryStatus;
 use super::ledger::{BrokerState, DeliveryProgress, Ledger, Message, Transit};
 use super::quirks::Quirk;
-use crate::trace::{BridgeFacts, Endpoint, Event, payload_preview};
+use crate::trace::{BridgeFacts, Endpoint, Event, payload_summary};
 
 /// Messages that were acknowledged within this time may be missing in the brokers' answers.
 const RECENT: Duration = Duration::from_secs(1);
@@ -376,7 +376,7 @@ fn from_difference(payloads: [Option<&Bytes>; 2]) -> [Option<Bytes>; 2] {
     let [Some(Ok(left)), Some(Ok(right))] = texts else {
         return payloads.map(Option::<&_>::cloned);
     };
-    if payload_preview(left.as_bytes()) != payload_preview(right.as_bytes()) {
+    if payload_summary(left.as_bytes()) != payload_summary(right.as_bytes()) {
         return payloads.map(Option::<&_>::cloned);
     }
     let equal = left.chars().zip(right.chars()).take_while(|(left, right)| left == right).count();
@@ -388,7 +388,7 @@ fn from_difference(payloads: [Option<&Bytes>; 2]) -> [Option<Bytes>; 2] {
 
 fn describe(topic: &Topic, found: Option<&Bytes>) -> String {
     match found {
-        Some(bytes) => format!("{topic} = {}", payload_preview(bytes)),
+        Some(bytes) => format!("{topic} = {}", payload_summary(bytes)),
         None => format!("nothing for {topic}"),
     }
 }
@@ -423,7 +423,7 @@ pub fn stale_retained(
             {
                 continue;
             }
-            let last = allowed.last().map_or_else(String::new, |payload| payload_preview(payload));
+            let last = allowed.last().map_or_else(String::new, |payload| payload_summary(payload));
             let found = describe(topic, if found.is_empty() { None } else { Some(&found) });
             let description = format!(
                 "`{broker}` retains {found}, although the last message that it acknowledged was \
@@ -537,7 +537,7 @@ mod tests {
         let shown = |texts: [&'static str; 2]| {
             let [left, right] = texts.map(Bytes::from);
             from_difference([Some(&left), Some(&right)])
-                .map(|payload| payload_preview(&payload.expect("a payload")))
+                .map(|payload| payload_summary(&payload.expect("a payload")))
         };
         assert_eq!(shown(["on", "off"]), ["on", "off"]);
         assert_eq!(

@@ -11,7 +11,7 @@ use twinboard_messaging::broker::status::Role;
 use twinboard_messaging::program::state::{ACKNOWLEDGED, DOUBLED, MISSING, OUT_OF_ORDER, RECEIVED};
 use twinboard_messaging::program::{SensorName, SensorState};
 
-use super::reading::truth::disagreement;
+use super::reading::truth::disagreements;
 use super::snapshot::{BridgeState, HostView, ProgramView, RunState, Snapshot};
 use crate::trace::names;
 
@@ -124,7 +124,9 @@ fn reason(condition: &Condition, index: &SnapshotIndex<'_>) -> Option<String> {
         Condition::Counted { program, counts } => miscounted(program, counts, index),
         Condition::Agree => index
             .disagreement
-            .get_or_init(|| disagreement(index.snapshot, true, |id| index.name(id)))
+            .get_or_init(|| {
+                disagreements(index.snapshot, true, |id| index.name(id)).into_iter().next()
+            })
             .clone(),
         Condition::Quiet => {
             let reason = index.unsettled.get_or_init(|| unsettled_reason(index.snapshot));

@@ -273,9 +273,11 @@ impl WorldRecord {
         // What a cable holds has not arrived yet, but is not lost.
         let is_settled = snapshot.cables.iter().all(|cable| cable.held.is_empty());
         let (breaches, notes) = self.compare(inspection, snapshot);
-        let mut notes: Vec<_> = notes.into_iter().map(Note::Other).collect();
+        let lost_states = loss_text::notes(snapshot).into_iter().map(Note::Cause);
+        let mut notes: Vec<_> = lost_states.chain(notes.into_iter().map(Note::Other)).collect();
         let breaches =
             breaches.into_iter().map(|breach| (breach.kind, breach.description)).collect();
+        notes.extend(super::reading::advice::missing_rules(snapshot).into_iter().map(Note::Cause));
         let remarks = snapshot.programs().flat_map(|(_, program)| snapshot.remarks_on(program));
         notes.extend(remarks.map(Note::cause));
         notes.extend(snapshot.connection_causes(&self.ledger.diagnoses()).iter().map(Note::cause));
@@ -284,7 +286,6 @@ impl WorldRecord {
             let unpublished = snapshot.unpublished_numbers(&self.ledger.account());
             notes.extend(unpublished.iter().map(|numbers| Note::cause(numbers.sentence())));
         }
-        notes.extend(loss_text::notes(snapshot).into_iter().map(Note::Other));
         notes.extend(rumqttd_notes(&snapshot.system).into_iter().map(Note::Other));
         Fact::Concluded(Conclusion { is_settled, breaches, notes }).into()
     }

@@ -175,6 +175,9 @@ impl Trace {
             }
         }
         let Some(verdict) = verdict else { return Ok(ExitCode::SUCCESS) };
+        if self.paths {
+            out.write_all(verdict.ladders_text().as_bytes())?;
+        }
         let account = ledger.final_account();
         out.write_all(verdict.text_within(&account, terminal::width()).as_bytes())?;
         Ok(exit_code(verdict.ruling))

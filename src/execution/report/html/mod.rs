@@ -44,10 +44,8 @@ pub(super) fn page_with(report: &Report, verdict: &str, offset: UtcOffset) -> St
         title = escape(title)
     );
     page.head(report, title, verdict, offset);
+    page.answer(report, account.unwrap_or(&Account::default()));
     page.counts(&report.verdict, account);
-    if let Some(account) = account {
-        page.account(account);
-    }
     page.breaches(&report.verdict);
     page.expectations(report, account.is_some_and(|it| it.published > 0));
     if let Some(detail) = &report.detail {
@@ -107,10 +105,12 @@ impl Page {
             let is_in_account = count > 0 && account.is_some_and(Account::covers_all_hops);
             (!is_in_account).then_some((count, name, "bad"))
         };
+        let messages = account.map(|it| it.published).filter(|count| *count != counts.published);
         let always = [
-            Some((account.map_or(counts.published, |it| it.published), "published", "")),
+            Some((counts.published, "published", "")),
             Some((counts.bridged, "bridged", "")),
             Some((counts.delivered, "delivered", "")),
+            messages.map(|count| (count, "different messages", "")),
             unless_in_account(counts.lost, "deliveries lost against a promise"),
             unless_in_account(counts.doubled, "deliveries duplicated against a promise"),
             Some((counts.reordered, "reordered", "bad")),
@@ -149,12 +149,13 @@ impl Page {
         self.text += "</ul>\n";
     }
 
-    fn account(&mut self, account: &Account) {
-        if account.subscribers.is_empty() {
+    /// The causes, and what the subscribers have got.
+    fn answer(&mut self, report: &Report, account: &Account) {
+        let lines = report.verdict.answer_lines(account, &report.misses);
+        if lines.is_empty() && account.subscribers.is_empty() {
             return;
         }
-        self.section("What the subscribers got");
-        let lines = super::account::lines(account);
+        self.section("What happened to the messages");
         if lines.is_empty() {
             let rest = account.uncounted_text().map_or_default(|it| format!("; {it}"));
             self.text += &format!("<p>Each subscriber got each of its messages once{rest}.</p>\n");
@@ -173,7 +174,7 @@ impl Page {
             return;
         }
         self.section("Violations");
-        for breach in &verdict.breaches {
+        for (index, breach) in verdict.breaches.iter().enumerate() {
             self.text += &format!(
                 "<article>\n<h3><span class=\"kind\">{}{}</span> {}</h3>\n",
                 breach.kind.name(),
@@ -181,11 +182,14 @@ impl Page {
                 escape(&breach.what)
             );
             if !breach.ladder.rows.is_empty() {
+                let open = if index == 0 { " open" } else { "" };
+                self.text += &format!("<details{open}><summary>Packets</summary>\n");
                 self.figure(&ladder::svg(&breach.ladder));
+                self.text += "</details>\n";
             }
             self.text += "</article>\n";
         }
-        if let Some(more) = verdict.more_breaches() {
+        if let Some(more) = verdict.more_breaches(&verdict.breaches.iter().collect::<Vec<_>>()) {
             self.text += &format!("<p class=\"quiet\">{}.</p>\n", escape(&more));
         }
     }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use fate::{Fate, Subject, is_overwritten_by_rival};
-pub use scene::{Place, Scene, Tone, payload_text, states_text};
+pub use scene::{Place, Scene, Tone, payload_text};
 pub(crate) use teller::HANDSHAKE;
 pub use teller::{Focus, tell_part};
 

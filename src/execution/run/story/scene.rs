@@ -4,7 +4,6 @@
 //! Messages that fare alike share one scene. The numbers that one step makes a counter publish are
 //! a *burst*: "10 numbers (1 to 10) on count".
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use twinboard_messaging::cable::Direction;
 use twinboard_messaging::mqtt::{ClientId, Topic};
 use twinboard_messaging::program::count::CountMessage;
 
-use crate::trace::{Endpoint, payload_preview};
+use crate::trace::{Endpoint, payload_summary};
 use crate::verdict::journey::text::{self, Words};
 use crate::verdict::journey::{Hop, HopState, Journey, JourneyKey, Loss};
 
@@ -275,28 +274,6 @@ pub(super) fn subject(topic: &Topic, payload: &[u8]) -> String {
 pub fn payload_text(payload: &[u8]) -> String {
     match CountMessage::parse(payload) {
         Ok(message) => message.n.to_string(),
-        Err(_) => states_text(payload).unwrap_or_else(|| payload_preview(payload)),
+        Err(_) => payload_summary(payload),
     }
-}
-
-/// Summarizes a JSON object of sensor states as "sensors 2, 3 KO". A preview of its first
-/// characters would hide the differences. None for any other payload.
-pub fn states_text(payload: &[u8]) -> Option<String> {
-    if !payload.starts_with(b"{\"sensor_") {
-        return None;
-    }
-    let states: BTreeMap<String, Option<bool>> = serde_json::from_slice(payload).ok()?;
-    let mut parts = Vec::new();
-    for (state, word) in [(Some(false), "KO"), (None, "unknown")] {
-        let keys: Vec<_> = states
-            .iter()
-            .filter(|(_, value)| **value == state)
-            .map(|(key, _)| key.trim_start_matches("sensor_"))
-            .collect();
-        let noun = if keys.len() == 1 { "sensor" } else { "sensors" };
-        if !keys.is_empty() {
-            parts.push(format!("{noun} {} {word}", keys.join(", ")));
-        }
-    }
-    Some(if parts.is_empty() { "all OK".to_owned() } else { parts.join("; ") })
 }

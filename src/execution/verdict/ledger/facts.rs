@@ -11,7 +11,7 @@ use twinboard_messaging::text::counted;
 
 use super::{Ledger, SessionKey};
 use crate::trace::fact::{Attempts, Conclusion, Fact, RelayGap};
-use crate::trace::{Endpoint, Entry, Event};
+use crate::trace::{Endpoint, Entry, Event, Note};
 use crate::verdict::account::Account;
 use crate::verdict::causes::{Cause, Causes, RumqttdLimit};
 use crate::verdict::{Breach, Verdict, conclude};
@@ -140,7 +140,10 @@ impl Ledger {
                 verdict.add(
                     breaches.into_iter().map(|(kind, text)| Breach::without_entries(kind, text)),
                 );
-                verdict.notes.extend(notes);
+                // These begin with the lost states, which a reader wants to know first.
+                let (causes, others): (Vec<_>, Vec<_>) =
+                    notes.into_iter().partition(|note| matches!(note, Note::Cause(_)));
+                verdict.notes = [causes, verdict.notes, others].concat();
                 let account = self.concluded_account(is_settled);
                 self.conclusion = Some((entry.number, Arc::new(verdict), Arc::new(account)));
             }

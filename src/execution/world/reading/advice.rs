@@ -1,5 +1,6 @@
 //! Adds advice for a message that has stopped at a bridge: which `topic` rule is missing, and what
-//! mosquitto would do differently. `follower` calls this for each journey that it returns.
+//! mosquitto would do differently. `follower` calls this for each journey that it returns, and the
+//! final verdict for the tiles that are wrong.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use twinboard_configuration::system::{Broker, CableName, HostName, System};
 use twinboard_messaging::mqtt::{Direction, Filter, QoS, Topic};
 
 use super::crossing::Crossing;
+use super::truth::{self, Tile};
 use crate::trace::Endpoint;
 use crate::verdict::journey::{Hop, HopState, InMosquitto, Journey, Loss, Receiver, Visit};
 use crate::world::Snapshot;
@@ -70,6 +72,35 @@ pub(super) fn add_advice(snapshot: &Snapshot, journey: &mut Journey) {
             }
         }
     }
+}
+
+/// A sentence for each topic that a wrong tile needs, and that no rule brings across its bridge.
+pub(crate) fn missing_rules(snapshot: &Snapshot) -> BTreeSet<String> {
+    let crossings = LazyCell::new(|| snapshot.crossings());
+    let sentence = |tile: &Tile<'_>| {
+        let topic = tile.truth.topic.as_ref()?;
+        let mut filters = tile.viewer.setup.facts.subscribes.iter();
+        filters.find(|(filter, _)| filter.as_str() == topic.as_str())?;
+        let from = snapshot.broker_of(tile.owner.program()?)?;
+        let to = snapshot.broker_of(tile.viewer)?;
+        let crossing = crossings.all.iter().find(|it| it.from == from && it.to == to)?;
+        if crossing.bridge.peer || crossings.brings(from, to, topic) {
+            return None;
+        }
+        let bridge = &crossing.bridge.name;
+        Some(match crossing.forward(topic) {
+            Some(renamed) => format!(
+                "the bridge `{bridge}` brings {topic} to `{to}` as {renamed}, but `{}` subscribes to {topic}",
+                tile.viewer.name
+            ),
+            None => format!(
+                "the bridge `{bridge}` has no rule that forwards {topic} from `{from}` to `{to}`, \
+                 which is its direction `{}`",
+                crossing.direction
+            ),
+        })
+    };
+    truth::tiles(snapshot).iter().filter(|tile| tile.is_wrong()).filter_map(sentence).collect()
 }
 
 /// The brokers that need [`NO_LIMIT`] if a crossing forwards QoS 2; `None` if one of them cannot get it.

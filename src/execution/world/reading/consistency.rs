@@ -8,9 +8,9 @@ use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_configuration::system::name::NodeName;
 use twinboard_messaging::program::{ConnectionState, Origin, ProgramState, SensorName};
 
-use super::truth::disagreement;
+use super::truth::disagreements;
 use crate::verdict::ledger::{Ledger, Transit};
-use crate::verdict::{Breach, LOST_AFTER};
+use crate::verdict::{Breach, LOST_AFTER, MAX_PER_KIND};
 use crate::world::condition::unsettled_reason;
 use crate::world::snapshot::{BridgeState, BrokerView, NodeView, RunState, Snapshot};
 
@@ -22,13 +22,15 @@ const ON_ITS_WAY: std::time::Duration = std::time::Duration::from_millis(10);
 pub fn check_programs(ledger: &Ledger, snapshot: &Snapshot) -> Vec<Breach> {
     let mut breaches = Vec::new();
     // An unknown sensor is not a breach: its board may not be part of the scenario.
-    if is_at_rest(snapshot)
-        && let Some(difference) = disagreement(snapshot, false, |id| format!("`{id}`"))
-        && !may_keep_message_back(ledger, snapshot)
-    {
-        let description =
-            format!("everything is connected and no message is in flight, but {difference}");
-        breaches.push(Breach::without_entries(BreachKind::Shows, description));
+    if is_at_rest(snapshot) {
+        let mut differences = disagreements(snapshot, false, |id| format!("`{id}`"));
+        if let Some(first) = differences.first_mut()
+            && !may_keep_message_back(ledger, snapshot)
+        {
+            first.insert_str(0, "everything is connected and no message is in flight, but ");
+            let described = differences.into_iter().take(MAX_PER_KIND);
+            breaches.extend(described.map(|text| Breach::without_entries(BreachKind::Shows, text)));
+        }
     }
     let states = snapshot.programs().map(|(_, program)| (&program.name, &program.state));
     breaches.extend(false_claims(ledger, states));

@@ -12,6 +12,7 @@ pub mod follower;
 pub mod handshake;
 pub mod loss_text;
 pub mod lost_states;
+pub mod miss_text;
 pub mod pending;
 pub mod recovery;
 mod stale_states;

@@ -244,20 +244,25 @@ pub fn tiles(snapshot: &Snapshot) -> Vec<Tile<'_>> {
     tiles.chain(device_tiles(snapshot)).collect()
 }
 
-/// A sentence about the first sensor on which two programs, or a program and a device, disagree;
-/// `None` if all agree. With `all_known`, a sensor that a program does not know counts too.
-/// `name_of` gives the name of a program in the sentence.
-pub(in crate::world) fn disagreement(
+/// A sentence for each sensor on which two programs, or a program and a device, disagree. With
+/// `all_known`, a sensor that a program does not know counts too. `name_of` gives the name of a
+/// program in the sentences.
+pub(in crate::world) fn disagreements(
     snapshot: &Snapshot,
     all_known: bool,
     name_of: impl Fn(&str) -> String,
-) -> Option<String> {
+) -> Vec<String> {
+    let mut sentences = Vec::new();
     let mut first = BTreeMap::new();
+    let mut told = BTreeSet::new();
     for (id, program, sensor) in sensors(snapshot) {
         let title = sensor.name.title();
         let name = program.name.as_str();
         if all_known && sensor.state.is_none() {
-            return Some(format!("{} does not know {title}", name_of(name)));
+            if told.insert(id) {
+                sentences.push(format!("{} does not know {title}", name_of(name)));
+            }
+            continue;
         }
         // The lab knows the sensors of the user's own program only from its messages.
         let is_users =
@@ -265,24 +270,27 @@ pub(in crate::world) fn disagreement(
         if sensor.state.is_none() && is_users {
             continue;
         }
-        let (other, expected) = *first.entry(id).or_insert((name, sensor));
-        if !are_equal(sensor, expected) {
+        let (other, expected) = *first.entry(id.clone()).or_insert((name, sensor));
+        if !are_equal(sensor, expected) && told.insert(id) {
             let name = name_of(name);
             let other = name_of(other);
             let ours = sensor.words();
             let theirs = expected.words();
-            return Some(format!("{name} shows {title} as {ours}, {other} shows it as {theirs}"));
+            sentences.push(format!("{name} shows {title} as {ours}, {other} shows it as {theirs}"));
         }
     }
-    let tile = device_tiles(snapshot)
-        .find(|tile| tile.is_wrong() && (all_known || tile.shown.state.is_some()))?;
-    let name = name_of(tile.viewer.name.as_str());
-    let sensor = tile.shown.name.title();
-    Some(format!(
-        "{name} shows {sensor} as {}, but its device has published {}",
-        tile.shown.words(),
-        tile.truth.words()
-    ))
+    for tile in device_tiles(snapshot) {
+        if tile.is_wrong() && (all_known || tile.shown.state.is_some()) {
+            sentences.push(format!(
+                "{} shows {} as {}, but its device has published {}",
+                name_of(tile.viewer.name.as_str()),
+                tile.shown.name.title(),
+                tile.shown.words(),
+                tile.truth.words()
+            ));
+        }
+    }
+    sentences
 }
 
 #[cfg(test)]
@@ -293,7 +301,7 @@ mod tests {
     #[test]
     fn a_tile_finds_its_sensor_by_board_and_key() {
         let mut lab = SimLab::of(&doors("topic # out 2"));
-        assert_eq!(disagreement(&lab.snapshot(), true, str::to_owned), None);
+        assert_eq!(disagreements(&lab.snapshot(), true, str::to_owned), [""; 0]);
         let snapshot = lab
             .cut("east_up")
             .toggle("east_sensors", "door")
@@ -310,6 +318,6 @@ mod tests {
             })
             .collect();
         assert_eq!((all.len(), wrong), (4, vec![("east door".to_owned(), "east_sensors")]));
-        assert!(disagreement(&snapshot, false, str::to_owned).is_some());
+        assert_eq!(disagreements(&snapshot, false, str::to_owned).len(), 1);
     }
 }

@@ -36,7 +36,7 @@ pub(in crate::cli) struct ReportArgs {
     /// Write the report to this file instead of standard output
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Before the report, print the path of every message: each hop, each packet, each outcome
+    /// Before the report, print the path of every message, and the packets of each violation
     #[arg(long, alias = "passports")]
     paths: bool,
     #[command(flatten)]
@@ -144,6 +144,7 @@ impl ReportArgs {
             // Whether a message is lost also depends on the time after the last packet.
             history.ledger.advance_time(Duration::from_secs_f64(report.seconds));
             paths.extend(message_path::texts(&history.ledger, offset, |_| true));
+            paths += &report.verdict.ladders_text();
         }
         let paths = secrets.hide_in_report(&paths);
         if self.output.is_some() || !self.is_text() {

@@ -4,12 +4,13 @@ use twinboard_configuration::conf::scenario::BreachKind;
 use twinboard_execution::verdict::Counts;
 use twinboard_execution::verdict::account::{Account, Exception, Outcome, Reason, Wait};
 use twinboard_execution::world::Snapshot;
+use twinboard_execution::world::reading::miss_text;
 use twinboard_execution::world::snapshot::{CableState, ProgramView, RunState};
 use twinboard_messaging::text::{capitalized, counted};
 
 use super::{Evidence, Verdict, brokers_down};
 use crate::gui::texts::event_text::Level;
-use crate::gui::texts::{account_text, names};
+use crate::gui::texts::names;
 
 const UP_TO_DATE: &str = "The displays are up to date";
 
@@ -68,7 +69,7 @@ impl Verdict {
         let counts = account.counts_text(&Outcome::WARNINGS)?;
         let statement = match account.exceptions(&Outcome::WARNINGS)[..] {
             [(subscriber, exception)] => {
-                let statement = account_text::statement(&snapshot.system, subscriber, exception);
+                let statement = miss_text::statement(&snapshot.system, subscriber, exception);
                 Some(names::unquoted(&snapshot.system, &statement))
             }
             _ => None,
