@@ -79,7 +79,7 @@ fn each_wrong_sensor_counts_and_a_missed_message_is_named_by_its_click() {
     let text = report(&folder, &[]);
     assert_says(&text, &missed, &[]);
     assert_says(&text, &["3 wrong states", "sensor 1 as", "sensor 2 as", "sensor 3 as"], &[]);
-    assert_says(&report(&folder, &["--paths"]), &["sensors 1, 2 KO"], &["{\"sensor_"]);
+    assert_says(&report(&folder, &["--paths"]), &["sensors/card1 = sensors 1, 2 KO"], &[]);
 }
 
 #[test]

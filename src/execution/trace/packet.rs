@@ -263,11 +263,7 @@ impl PacketEvent {
                 }
             }
             Packet::Publish(publish) => {
-                let payload = match wording {
-                    Wording::Shown => payload_summary(&publish.payload),
-                    Wording::Stored => payload_preview(&publish.payload),
-                };
-                self.write_publish(&mut words, publish, &payload);
+                self.write_publish(&mut words, publish, &payload_preview(&publish.payload));
             }
             Packet::PubAck(ack)
             | Packet::PubRec(ack)
